@@ -82,6 +82,7 @@ class LoneCluster:
     persisted = True
     migrations = NoMigrations()
     checks_replicas = False
+    why_unconfirmed = ""
 
     def __init__(self, engine: Engine, clock: Clock, seed: int) -> None:
         rng = Random(seed)

@@ -434,6 +434,8 @@ class Node:
             self.world.stopping.set()
             return
         self.replication.restore()
+        if self.cluster is not None:
+            self.cluster.claim_free_slots()
         nursery.start_soon(self.replication.run)
         nursery.start_soon(self.append_only.run)
         side_task = partial(self._faults.start, nursery)

@@ -112,7 +112,7 @@ def _replicate(core: Core, order: Replicate) -> Reply:
         raise ReplyError("ERR Can't replicate myself")
     if primary.is_replica:
         raise ReplyError("ERR I can only replicate a master, not a replica.")
-    if me.is_primary and (me.slots or not order.empty):
+    if me.is_primary and (me.slots or core.succession.taking or not order.empty):
         raise ReplyError("ERR To set a master the node must be empty and without assigned slots.")
     core.follow(primary.id)
     return OK
@@ -138,6 +138,7 @@ def _reset(core: Core, order: ResetNode) -> Reply:
         core.set_view(alone, is_reset=True)
         core.election.forget_votes()
         core.log("notice", f"Node hard reset, now I'm {fresh.id}")
+    core.set_view(core.view.but(leaders={}, open_votes={}).with_first_leaders())
     return OK
 
 

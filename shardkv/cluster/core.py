@@ -15,14 +15,25 @@ from heapq import heappush
 from math import ceil
 from typing import TYPE_CHECKING
 
-from .bus.messages import COUNTER_NAMES, DISCOVERED, UNSETTLED, VERSION, Header, Message, Pong, Publish, PublishBatch
+from .bus.messages import (
+    COUNTER_NAMES,
+    DISCOVERED,
+    UNCONFIRMED,
+    UNSETTLED,
+    VERSION,
+    Header,
+    Message,
+    Pong,
+    Publish,
+    PublishBatch,
+)
 from .effects import Connect, Disconnect, Effect, Follow, Level, Log, Send
 from .events import Progress
 from .failover.position import Position
 from .failover.replica_staleness import ReplicaStaleness
 from .failover.state import Comparison, Election, ManualFailover, Resignation, Tail, Watch
 from .migration.slot_state import SlotState
-from .migration.state import Doubts, Losses, Strays, Succession
+from .migration.state import Doubts, Fence, Losses, Strays, Succession
 from .nodes import FAIL, HANDSHAKE, MYSELF, PFAIL, Node, NodeId, pack_bitmap
 from .peers import Failure, Peer, Pings
 from .phases import Phase, Standing
@@ -62,6 +73,10 @@ class Core:
         self.discovered = False
         # Who may serve
         self.standing = Standing(Phase.LOADING, "it is loading its data")
+        self.was_confirmed = False
+        """Whether this node was confirmed after the last event (``confirmation.py``)."""
+        self.has_certain_claims = False
+        """Whether it also had its in-sync set, if it needs one. Its headers say so."""
         self.health = Health(now, newborn=view.newborn)
         self.watch = Watch(now)
         self.replica_staleness = ReplicaStaleness()
@@ -70,10 +85,11 @@ class Core:
         self.tail = Tail()
         self.manual = ManualFailover()
         self.resignation = Resignation()
-        must_compare = bool(view.me.slots and view.shard_mates) and not view.newborn
+        has_replicas = view.me.is_primary and bool(view.assigned and view.shard_mates)
+        must_compare = has_replicas and not view.newborn
         self.comparison = Comparison(now, pending=must_compare, electable_since=now)
         self.promises = Promises(view, now, view.longest_lease_ms / 1000 or settings.node_timeout)
-        self.leases = Leases(owned_slots=view.me.owns_slots)
+        self.leases = Leases(was_needed=view.me.owns_slots or has_replicas)
         self.partners = Partners()
         self.change: Change | None = None
         self.leadership = Leadership()
@@ -84,6 +100,7 @@ class Core:
         self.standbys = Standbys()
         # Slots that move
         self.succession = Succession()
+        self.fence = Fence()
         self.doubts = Doubts()
         self.accepted: dict[int, int] = {}
         """The offers that this process has numbered and not taken. Each has its slots, or 0 if it is void."""
@@ -146,10 +163,31 @@ class Core:
         return len(self.peers) > _FEW_PEERS and bool(self.view.voter_list.ids)
 
     @property
+    def needs_lease(self) -> bool:
+        """Whether this node is a primary that has slots, or that a replica could replace."""
+        view, me = self.view, self.view.me
+        if me.slots or me.is_replica:
+            return bool(me.slots)
+        return bool(view.shard_mates and view.assigned) and not self.has_older_electors(me.shard_id)
+
+    def has_older_electors(self, shard: str) -> bool:
+        """Whether a voter or a node of a shard runs a version before 0.9.0. Such a version elects only replicas of
+        primaries with slots, and grants leases only to those primaries."""
+        older = (self.view.nodes[peer.id] for peer in self.peers.values() if peer.announced.is_before_0_9)
+        return any(node.shard_id == shard or self.view.votes(node) for node in older)
+
+    @property
     def replicated_state(self) -> SlotState | None:
         """The last slot state of this primary that its replicas are known to have."""
         is_alone = self.replies.order.copies == () and not self.view.replicas_of(self.view.myself)
         return self.succession.state if is_alone else self.data.replicated
+
+    @property
+    def is_unsettled(self) -> bool:
+        """Whether a successor of this primary might claim slots that it does not claim (``succession.py``)."""
+        me, state = self.view.me, self.succession.state
+        stated = self.fence.offered | (0 if state is None else state.slots)
+        return me.is_primary and (self.succession.unsettled or stated | me.slots != me.slots)
 
     # The node table -------------------------------------------------------------------------------------------------
 
@@ -321,9 +359,9 @@ class Core:
         """Log a line."""
         self.out.append(Log(level, text))
 
-    def back(self, shard: str, primary: NodeId, epoch: int, seconds: float) -> None:
+    def back(self, shard: str, primary: NodeId, seconds: float) -> None:
         """Promise a primary a lease. This node will not help to replace it, so it no longer counts it as failed."""
-        self.promises.give(shard, primary, epoch, self.now, seconds)
+        self.promises.give(shard, primary, self.view.elected_in(shard), self.now, seconds)
         if ceil(1000 * seconds) != self.view.longest_lease_ms != (longest := self.promises.longest_ms(self.now)):
             self.set_view(self.view.but(longest_lease_ms=longest))
         if seconds and (node := self.view.nodes[primary]).failing:
@@ -341,6 +379,7 @@ class Core:
         self.strays.forget_primary()
         self.promises.take_back_all(self.view.myself)
         self.election.call(0.0)
+        self.election.withdraw()
         self.standbys.forget()
         if self.manual.pausing_for is None:
             self.manual.forget(self.election)  # it was meant for the former primary
@@ -368,6 +407,8 @@ class Core:
     def header(self) -> Header:
         """The header of this node's messages. The object is reused until a field changes."""
         view, me, speaks_for = self.view, self.view.me, self.view.my_shard_primary
+        mflags = DISCOVERED * self.discovered | UNSETTLED * self.is_unsettled | self.manual.flags
+        mflags |= UNCONFIRMED * (me.is_primary and not self.has_certain_claims)
         key = (
             me,
             speaks_for,
@@ -380,10 +421,9 @@ class Core:
             view.voter_list,
             self.data.offset,
             self.data.keys,
-            self.manual.ordered,
-            self.manual.paused,
-            self.discovered,
-            self.succession.unsettled,
+            leader := view.leaders.get(me.shard_id),
+            mflags,
+            self.fence.offset,
             self.position,
             self.settings,
             summary := self.summary.of(view),
@@ -392,7 +432,7 @@ class Core:
             if self._packed[0] != speaks_for.slots:
                 self._packed = (speaks_for.slots, pack_bitmap(speaks_for.slots))
             self._header_of = key
-            strays = view.offered_slots | view.strays if me.is_primary else 0
+            strays = view.offered_slots | view.strays & ~me.slots if me.is_primary else 0
             self._header = Header(
                 sender=me.id,
                 current_epoch=view.current_epoch,
@@ -405,7 +445,7 @@ class Core:
                 tls_port=me.tls_port,
                 bus_port=me.bus_port,
                 flags=me.flags & ~MYSELF,
-                mflags=DISCOVERED * self.discovered | UNSETTLED * self.succession.unsettled | self.manual.flags,
+                mflags=mflags,
                 ok=view.state == "ok",
                 shard_id=me.shard_id,
                 hostname=me.hostname,
@@ -426,6 +466,8 @@ class Core:
                 hint=self.settings.last_hint,
                 version=VERSION,
                 summary=summary,
+                leader=leader,
+                fence=self.fence.offset,
             )
         return self._header
 

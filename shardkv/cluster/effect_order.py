@@ -96,6 +96,18 @@ class EffectOrder:
             return False
         return True
 
+    def take_restriction(self) -> Route | None:
+        """Return a route to perform now, if the one that waits for the disk also gives up slots. Requests for those
+        slots then wait, like those for slots in doubt."""
+        routed, due = self.routed, self._route_due
+        if routed is None or due is None or routed is due:
+            return None
+        doubted = routed.doubted | routed.me.slots & (due.doubted | ~due.me.slots)
+        if doubted == routed.doubted:
+            return None
+        self.routed = routed.but(doubted=doubted)
+        return Route(self.routed)
+
     def take_report(self) -> Stored | None:
         """Return the event to pass to the machine, if a view that it has asked about has reached the disk."""
         report = None

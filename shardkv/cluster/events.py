@@ -117,6 +117,8 @@ class Progress:
     """Writes are refused, because the AOF or a snapshot cannot be written."""
     full_syncs: int = 0
     """How many replicas are getting a full sync from this node."""
+    replicated_offset: int = 0
+    """The offset at which the state ``replicated`` ends."""
 
 
 @dataclass(frozen=True, slots=True)

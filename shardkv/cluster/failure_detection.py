@@ -13,7 +13,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from .bus.messages import Fail
-from .migration.losses import prepare_to_serve
 from .nodes import ALL_SLOTS, FAIL, FAILING, NOFAILOVER, PFAIL, Node, NodeId
 from .peers import Peer
 from .quorum.durability import guarding_set
@@ -76,7 +75,7 @@ def trust(core: Core, peer: Peer) -> None:
 
 
 def trust_elected(core: Core, peer: Peer) -> None:
-    """Clear FAIL from a node that claims slots with a greater epoch than their last owner's. It received them after it
+    """Clear FAIL from a node that has just been elected, or has taken slots. That has happened after it
     failed, and keeping FAIL would trigger another failover at once."""
     if core.view.nodes[peer.id].flags & FAILING:
         core.log("notice", f"Clear FAIL state for node {peer.id}: it has taken over slots.")
@@ -153,19 +152,18 @@ def assess_if_due(core: Core) -> None:
     health, view = core.health, core.view
     if view is not health.assessed:
         urgent = health.assessed is None or view.me is not health.assessed.me
+        urgent = urgent or core.needs_lease != core.leases.was_needed
         health.due = min(health.due, core.now if urgent else health.scan_paused_until)
     if core.now >= health.due:
         assess(core)
         health.assessed, health.scan_paused_until = core.view, core.now + len(core.peers) * _SCAN_PAUSE
-    if core.view.state == "ok" and core.losses.split:
-        prepare_to_serve(core)
 
 
 def assess(core: Core) -> None:
     """Decide whether this node may serve clients, and when to check again (``core.health.due``)."""
     view, settings, now = core.view, core.settings, core.now
     core.health.due, core.health.backed = float("inf"), False
-    core.leases.note_role(view.me.owns_slots, now + settings.node_timeout)
+    core.leases.note_role(core.needs_lease, now + settings.node_timeout)
     if view.voter_list.ids and len(view.reachable_voters()) < view.quorum:
         core.health.silent_until = float("inf")
     else:
@@ -206,7 +204,7 @@ def _in_minority(core: Core) -> bool:
     """Whether most voters are unreachable or may consider this node failed. Schedules the next check."""
     view, now = core.view, core.now
     reachable = len(view.reachable_voters())
-    if not view.me.owns_slots:
+    if not core.needs_lease:
         return reachable < view.quorum
     until = accepts_requests_until(core)
     # Each grant of a voter causes a check too, so a large cluster saves the frequent ones.

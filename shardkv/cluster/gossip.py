@@ -68,7 +68,7 @@ def report_suspicion(core: Core, node: Node) -> None:
     core.gossip_rate.needed_until = core.now + 3 * core.settings.node_timeout
     if view.votes(view.me) and core.now >= core.health.silent_until:
         news = Pong(core.header, (_entry(view.nodes[node.id], core.peers[node.id]),))
-        replicas = [replica.id for replica in view.replicas_of(node.id)] if node.slots else []
+        replicas = [replica.id for replica in view.replicas_of(node.id)]
         for receiver in dict.fromkeys((*replicas, *view.voter_list.ids)):
             core.send_to(receiver, news)
 

@@ -184,7 +184,8 @@ def _redial_at(core: Core, peer: Peer) -> float:
 
 def _expects_lease_requests(core: Core, peer: Peer) -> bool:
     view = core.view
-    return core.watching.by_voters and view.myself in view.voter_list.ids and bool(view.nodes[peer.id].slots)
+    is_voter = core.watching.by_voters and view.myself in view.voter_list.ids
+    return is_voter and bool(view.nodes[peer.id].slots or view.replicas_of(peer.id))
 
 
 def _check_link(core: Core, peer: Peer, timeout: float) -> None:
@@ -234,7 +235,7 @@ def _ping_due(core: Core, peer: Peer, timeout: float) -> float:
         due = on_beat(core, due if is_failing else peer.pings.pong_received + ping_interval(core, peer))
     if _expects_lease_requests(core, peer):
         due = min(due, peer.arrivals.last + timeout * (RENEWAL + _LATE))
-    if peer.id in core.view.voter_list.ids and core.view.me.slots:
+    if peer.id in core.view.voter_list.ids and core.needs_lease:
         return min(due, peer.arrivals.last_on_outbound + timeout * (RENEWAL + _LATE))
     return min(due, peer.pings.acked + timeout * RENEWAL) if peer.id in partners(core) else due
 
@@ -283,7 +284,7 @@ def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:
                 moments.append(peer.pings.last_sent + timeout / 2 + extra_patience(core, peer))
             if core.watching.by_voters:
                 moments.append(next_renewal(core))
-            elif peer.id in partners(core) or (peer.id in core.view.voter_list.ids and core.view.me.slots):
+            elif peer.id in partners(core) or (peer.id in core.view.voter_list.ids and core.needs_lease):
                 # The pong will make the next ping due earlier than that.
                 moments.append(max(peer.pings.last_sent, core.now) + timeout * RENEWAL)
     if peer.links.outbound is None and not node.flags & NOADDR and peer.id not in core.pacing.waiting:

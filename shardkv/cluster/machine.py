@@ -31,6 +31,7 @@ These modules share one ``Core`` and do not import this one:
 - ``busy``, ``retries``, ``stalls``: peers that are slow to answer, and the times when this node is
 - ``addresses``, ``discovery``: address changes, and rediscovery after all addresses have changed
 - ``failure_detection``: PFAIL, FAIL and the cluster state
+- ``leaders``, ``confirmation``: who leads each shard, and when that node may decide for it
 - ``serving``: who may serve. It calls the steps of these three in order:
 
   - ``failover``: elections, manual failovers, and which copy wins after a restart
@@ -60,6 +61,7 @@ from .admission import admit_link, admit_message
 from .bus.messages import COUNTER_NAMES, Header, Pong
 from .busy import receive_hint
 from .clones import admit_process
+from .confirmation import why_unconfirmed
 from .core import Core
 from .discovery import ask, greet, lose, search
 from .effects import Answer, Effect, Follow, Persist, Route
@@ -92,7 +94,7 @@ from .migration.losses import follow_successor, keep
 from .migration.offers import Offer, Stage
 from .migration.slot_state import SlotState
 from .migration.strays import tend_strays
-from .migration.succession import receive_slot_state, tend_succession
+from .migration.succession import receive_slot_state, slot_state_of_shard, tend_succession
 from .nodes import NOFAILOVER, PFAIL, NodeId
 from .pacing import note_accepted
 from .peers import Liveness
@@ -131,7 +133,7 @@ class ClusterMachine:
         """``view`` comes from nodes.conf or ``ClusterView.alone``, with this node's own ports already set in it."""
         # PFAIL flags and the cluster state do not carry over from the previous process.
         nodes = {n.id: replace(n, flags=n.flags & ~PFAIL) if n.flags & PFAIL else n for n in view.nodes.values()}
-        self._core = Core(view.but(nodes=nodes, state="fail"), settings, rng, now)
+        self._core = Core(view.but(nodes=nodes, state="fail").with_first_leaders(), settings, rng, now)
         inherit_offers(self._core, view.offers)
         self._started = False
         self._deadline = self._advanced_at = now
@@ -164,9 +166,9 @@ class ClusterMachine:
         due = min(deadline(core), core.health.due, core.news_due, core.search.due, core.leadership.due, core.leases.due)
         if core.change is not None:
             due = min(due, core.change.due)
-        due = min(due, core.doubts.due, core.comparison.due, core.replies.due)
+        due = min(due, core.doubts.due, core.comparison.due, core.replies.due, core.election.due)
         if core.view.me.is_replica:
-            due = min(due, core.election.due, core.watch.due, lag_deadline(core))
+            due = min(due, core.watch.due, lag_deadline(core))
         return due if core.manual.until is None else min(due, core.manual.until)
 
     @property
@@ -198,7 +200,8 @@ class ClusterMachine:
     def awaits_replicated_state(self) -> bool:
         """Whether a handover of slots waits until the replicas have this primary's slot state."""
         core = self._core
-        return bool(core.succession.taking) or Stage.RECORDING in map(self.stage_of, core.view.offers)
+        is_releasing = core.fence.offered & ~core.view.me.slots and core.was_confirmed
+        return bool(core.succession.taking or is_releasing) or Stage.RECORDING in map(self.stage_of, core.view.offers)
 
     def stage_of(self, offer: Offer) -> Stage:
         """Return how far an offer of this node has come."""
@@ -274,6 +277,10 @@ class ClusterMachine:
         is_resigning = core.now < core.resignation.withholds_until and core.view.me.is_primary
         return core.comparison.pending or is_resigning or not leads(core)
 
+    def why_unconfirmed(self, now: float) -> str:
+        """Return why no node may give up data on this one's word now, or an empty string (``confirmation.py``)."""
+        return why_unconfirmed(self._core, now)
+
     @property
     def primary_found(self) -> bool:
         """Whether the primary's address is confirmed. If all addresses can change at once, another node may have it
@@ -288,7 +295,7 @@ class ClusterMachine:
     def leased_until(self) -> float:
         """The time until which this node may serve. For a primary that concerns its slots, and for a replica reads."""
         core = self._core
-        return accepts_requests_until(core) if core.view.me.owns_slots else readable_until(core)
+        return accepts_requests_until(core) if core.needs_lease else readable_until(core)
 
     @property
     def inherited_strays(self) -> int:
@@ -393,6 +400,9 @@ class ClusterMachine:
     def _progress(self, event: Progress) -> None:
         core = self._core
         was_readable = (core.position.loading, bool(core.data.offset))
+        if core.view.me.is_replica and core.succession.state is not slot_state_of_shard(core):
+            # These data are still those of another shard, so this node has nothing of its own shard's.
+            event = replace(event, offset=0, silence=None, position=Position(loading=event.loading))
         core.data = event
         core.position = event.position or Position(0, event.offset, event.loading, event.silence is not None)
         if core.view.me.is_replica:

@@ -14,7 +14,9 @@ from .addresses import learn_own_address, relocate, update_address, update_from_
 from .bus.headers import says_the_same
 from .bus.messages import (
     DISCOVERED,
+    LEADERS_VERSION,
     RESIGNING,
+    UNCONFIRMED,
     Alert,
     AuthAck,
     AuthRequest,
@@ -45,14 +47,16 @@ from .bus.messages import (
 from .bus.validation import valid_address, valid_header
 from .busy import learn_chain
 from .clones import receive_duplicate
+from .confirmation import is_confirmed
 from .discovery import found
 from .events import Received
-from .failover.election import receive_vote, receive_vote_request
+from .failover.election import receive_open_vote, receive_vote, receive_vote_request
 from .failover.manual_failover import receive_mfstart, receive_paused, receive_step_aside
 from .failover.primary_watch import primary_answered, receive_alert
 from .failover.resignation import receive_leave, receive_resignation
-from .failure_detection import receive_fail, trust
+from .failure_detection import receive_fail, trust, trust_elected
 from .gossip import absorb, apply_forgotten, compose, forgotten, ping
+from .leaders import has_left, later_leader, leader_named_by, learn_leader, receive_correction
 from .migration.handover import read_outcome_from_pong, receive_outcome
 from .migration.strays import receive_strays
 from .migration.succession import learn_moves
@@ -64,8 +68,9 @@ from .quorum.durability import receive_sync_request
 from .quorum.leading import receive_sync_ack, repeat_sync_request
 from .replica_reads import receive_offset_reply, receive_offset_request
 from .retries import RENEWAL
-from .slot_claims import learn_epochs, receive_slot_claims, receive_update, settle_collision
+from .slot_claims import learn_current_epoch, receive_slot_claims, receive_update, settle_collision
 from .stalls import note_overload
+from .voters.ballots import open_vote
 from .voters.changes import adopt_list, receive_voters_ack, receive_voters_request
 from .voters.leases import receive_lease_grant, receive_lease_request, repeat_lease_request
 from .watching import compare_with_voter
@@ -185,14 +190,14 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
         receive_leave(core, peer)
     if link < 0 and (peer.links.inbound != link or (core.is_large and peer.links.outbound is None)):
         core.add_inbound(peer, link)
-    node = core.view.nodes[peer.id]
-    if header.current_epoch > core.view.current_epoch or header.config_epoch > node.config_epoch:
-        learn_epochs(core, node, header)
+    learn_current_epoch(core, header)
+    peer.announced.is_before_0_9 = header.version < LEADERS_VERSION
     peer.announced.knows_voters = header.voters is not None
     if header.voters is not None and header.voters > core.view.voter_list:
         adopt_list(core, header.voters)
     if header.primary is not None:
-        core.promises.take_back(header.shard_id, peer.id, header.config_epoch)
+        elected_in = header.config_epoch if header.leader is None else header.leader.epoch
+        core.promises.take_back(header.shard_id, peer.id, elected_in)
 
 
 def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, known: bool) -> None:
@@ -206,7 +211,9 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
             _greet(core, event, header)
             absorb(core, None, message.gossip)
         news = () if isinstance(message, Ping) and message.briefly else compose(core, header.sender)
-        core.send(link, Pong(core.header, news, forgotten(core), known, core.now, distrusts(core, header.sender)))
+        leader, vote = later_leader(core, header), open_vote(core, header.shard_id)
+        verdict = distrusts(core, header), None if leader is None else (header.shard_id, leader), vote
+        core.send(link, Pong(core.header, news, forgotten(core), known, core.now, *verdict))
     if link > 0 and not _identify(core, event, header):
         return
     peer = core.peers.get(header.sender)
@@ -227,9 +234,13 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
             update_from_pong(core, peer, header)
     if header is not peer.arrivals.known_header or core.view.token is not peer.arrivals.known_in:
         _learn(core, peer, header, link)
-    if core.doubts.by_offer and isinstance(message, Pong) and link > 0:
-        read_outcome_from_pong(core, peer, header)
     absorb(core, core.view.nodes[peer.id], message.gossip)
+    if isinstance(message, Pong):
+        receive_open_vote(core, message.open_vote)
+        if link > 0:
+            receive_correction(core, core.view.nodes[peer.id], message)
+        if link > 0 and core.doubts.by_offer:
+            read_outcome_from_pong(core, peer, header)
     if message.forgotten:
         apply_forgotten(core, message.forgotten)
 
@@ -257,18 +268,41 @@ def _learn(core: Core, peer: Peer, header: Header, link: int) -> None:
     if core.view.token is peer.arrivals.known_in and says_the_same(header, peer.arrivals.known_header):
         peer.arrivals.known_header = peer.arrivals.applied_header = header
         return
-    if _is_older(header, peer.arrivals.applied_header):
+    if _is_older(header, peer.arrivals.applied_header) or _precedes_election(core, header):
         return
     peer.arrivals.applied_header = header
+    if not header.mflags & UNCONFIRMED:
+        peer.announced.fence = header.fence
     view = core.view
+    if header.primary is not None:  # A former primary's slots pass to its successor, and do not become free.
+        learn_leader(core, header.shard_id, header.leader)
     _learn_role(core, peer, header)
     _learn_names(core, core.view.nodes[peer.id], header)
+    _learn_leader(core, peer, header, link)
     are_resolved = receive_slot_claims(core, peer.id, header, link)
     learn_moves(core, core.view.nodes[peer.id], header)
     receive_strays(core, core.view.nodes[peer.id], header)
     settle_collision(core, peer.id, header.config_epoch)
-    if are_resolved and core.view is view and core.view.nodes[peer.id].primary == header.primary:
+    # A primary leaves some of this for when it is confirmed.
+    is_done = are_resolved and core.view is view and (view.me.is_replica or is_confirmed(core))
+    if is_done and core.view.nodes[peer.id].primary == header.primary:
         peer.arrivals.known_header, peer.arrivals.known_in = header, view.token
+
+
+def _learn_leader(core: Core, peer: Peer, header: Header, link: int) -> None:
+    before = core.view.leader_of(header.shard_id)
+    learn_leader(core, header.shard_id or peer.id, leader_named_by(core, header))
+    leader = core.view.leader_of(header.shard_id)
+    if leader is not None and leader.id == peer.id and (before is None or before.id != peer.id):
+        trust_elected(core, peer)
+    if link < 0 and has_left(core, core.view.nodes[peer.id]) and peer.links.is_up:
+        ping(core, peer)  # Its answer says whether the shard has a later leader.
+
+
+def _precedes_election(core: Core, header: Header) -> bool:
+    """Whether a shard's leader has sent this header while it was still a replica."""
+    leader = later_leader(core, header) if header.primary and header.leader else None
+    return leader is not None and leader.node == header.sender
 
 
 def _is_older(header: Header, other: Header | None) -> bool:
@@ -320,7 +354,8 @@ def _identify(core: Core, event: Received, header: Header) -> bool:
         peer.arrivals.last = core.now
         peer.announced.offset = header.offset
         peer.announced.knows_voters = header.voters is not None
-        learn_epochs(core, core.view.nodes[header.sender], header)
+        peer.announced.is_before_0_9 = header.version < LEADERS_VERSION
+        learn_current_epoch(core, header)
         if header.voters is not None and header.voters > core.view.voter_list:
             adopt_list(core, header.voters)  # Otherwise this node would dial all the nodes in the gossip at once.
         return True
@@ -343,7 +378,6 @@ def _learn_role(core: Core, peer: Peer, header: Header) -> None:
     if header.flags & MASTER:
         if node.is_replica:
             core.set_view(core.view.promote(peer.id))
-            learn_epochs(core, core.view.nodes[peer.id], header)
     else:
         primary = header.primary if header.primary in core.view.nodes else None
         if node.is_primary or node.primary != primary:
@@ -366,6 +400,3 @@ def _learn_names(core: Core, node: Node, header: Header) -> None:
     known = node.hostname, node.human_nodename, node.shard_id, node.zone, node.endpoint_port, node.replica_port
     if known != tuple(announced.values()):
         core.set_view(core.view.amend(node.id, **announced))
-    me = core.view.me
-    if me.primary == node.id and me.shard_id != shard:
-        core.set_view(core.view.amend(me.id, shard_id=shard))

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Sized
 from dataclasses import dataclass
 from functools import lru_cache
 from itertools import chain
-from typing import Final, TypeAlias
+from typing import Final, NamedTuple, TypeAlias
 
 NodeId: TypeAlias = str
 """40 hexadecimal digits."""
@@ -104,6 +104,14 @@ class Node:
     def flag_text(self) -> str:
         """The flags as CLUSTER NODES writes them: ``myself,master``."""
         return _flag_text(self.flags)
+
+
+class Leader(NamedTuple):
+    """The primary that leads a shard, and the epoch of its election, which is 0 for the shard's first primary. Of two
+    such records, the greater one wins (``leaders.py``)."""
+
+    epoch: int
+    node: NodeId
 
 
 def bitmap_of(slots: Iterable[int]) -> int:

@@ -1,20 +1,27 @@
 """Writes and parses nodes.conf, in Redis's format.
 
-One line per node, as CLUSTER NODES prints it, then ``vars currentEpoch N lastVoteEpoch N``, and shardkv's own vars if
-they are not empty: ``straySlots 0-99,200``, ``takenSlots ID:5,7-9;ID:20``, ``offers
-number/ID/SHARD/5,7-9;number...`` (before 0.8.0 ``offeredSlots``, like ``takenSlots``), ``inSync
-SHARD:term,LEADER,term,LEADER,number/NODE=copy_id/NODE=copy_id;SHARD...``, ``voters epoch,step/ID/ID``, ``leaseHolders
-SHARD:epoch,ID;SHARD...``, ``longestLeaseMs N`` and ``newborn 1``
-(Redis skips those that it doesn't know; a shardkv without support for
-``inSync`` or ``voters`` refuses the file, rather than lose its commitments). The vars
-line comes last and every line ends with a newline, so any truncation is detected. The formats of Redis 7.0 and 7.2+ are
-accepted: the address may have a bus port, a hostname and named extras
+The file has one line per node, as CLUSTER NODES prints it, and then ``vars currentEpoch N lastVoteEpoch N``. These vars
+of shardkv's own follow if they are not empty:
+
+- ``straySlots 0-99,200``, ``takenSlots ID:5,7-9;ID:20`` and ``uncertainSlots:5,7-9 1``
+- ``offers number/ID/SHARD/5,7-9;number...`` (before 0.8.0 ``offeredSlots``, like ``takenSlots``)
+- ``inSync SHARD:term,LEADER,term,LEADER,number/NODE=copy_id/NODE=copy_id;SHARD...``
+- ``voters epoch,step/ID/ID``, ``leaseHolders SHARD:epoch,ID;SHARD...`` and ``longestLeaseMs N``
+- ``leader:SHARD:ID epoch`` and ``openVote:SHARD epoch``, once for each shard
+- ``newborn 1``
+
+Redis skips the vars that it does not know. shardkv skips an unknown var only if its value is a number. So versions
+before 0.9.0 can read a file with leaders, but one without ``inSync`` or ``voters`` refuses the file, and so loses no
+commitment.
+
+The vars line comes last and every line ends with a newline, so any truncation is detected. The formats of Redis 7.0 and
+7.2+ are accepted: the address may have a bus port, a hostname and named extras
 (``ip:port@bus,hostname,shard-id=...,tls-port=...``).
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from .bus.validation import valid_address, valid_id, valid_name, valid_voters
@@ -28,6 +35,7 @@ from .nodes import (
     PFAIL,
     SLAVE,
     SLOTS,
+    Leader,
     Node,
     NodeId,
     bitmap_of_range,
@@ -51,6 +59,9 @@ _NEWBORN = "newborn"
 _IN_SYNC = "inSync"
 _VOTERS = "voters"
 _HOLDERS = "leaseHolders"
+_UNCERTAIN = "uncertainSlots:"
+_LEADER = "leader"
+_OPEN_VOTE = "openVote"
 
 
 class NodesConfFault(Exception):
@@ -87,6 +98,9 @@ def dump(view: ClusterView, liveness: Mapping[NodeId, Liveness] | None = None) -
         holders = (f"{shard}:{holder.epoch},{holder.node}" for shard, holder in view.holders.items())
         extra_vars += f" {_HOLDERS} {';'.join(holders)}"
     extra_vars += f" {_LONGEST_LEASE} {view.longest_lease_ms}" if view.longest_lease_ms else ""
+    extra_vars += "".join(f" {_LEADER}:{shard}:{node} {epoch}" for shard, (epoch, node) in view.leaders.items())
+    extra_vars += "".join(f" {_OPEN_VOTE}:{shard} {epoch}" for shard, epoch in view.open_votes.items())
+    extra_vars += f" {_UNCERTAIN}{_ranges_text(view.uncertain)} 1" if view.uncertain else ""
     extra_vars += f" {_NEWBORN} 1" if view.newborn else ""
     lines.append(f"vars currentEpoch {view.current_epoch} lastVoteEpoch {view.last_vote_epoch}{extra_vars}")
     return "\n".join(lines) + "\n"
@@ -256,9 +270,16 @@ class _Reader:
             nodes[primary] = replace(nodes[primary], flags=nodes[primary].flags | MIGRATE_TO)
         me = nodes[myself[0]]
         mine = nodes.get(me.primary or "", me).slots
-        takers = ((offer, ClusterView(me.id, nodes).taker_of(offer)) for offer in self.offers)
+        leaders = {shard: Leader(epoch, node) for (shard, node), epoch in _vars_of(self.epochs, _LEADER, 2)}
+        open_votes = {shard: epoch for (shard,), epoch in _vars_of(self.epochs, _OPEN_VOTE, 1)}
+        uncertain = next((name for name in self.epochs if name.startswith(_UNCERTAIN)), "")
+        takers = (
+            (offer, ClusterView(me.id, nodes, leaders=leaders).with_first_leaders().taker_of(offer))
+            for offer in self.offers
+        )
         gone = sum(offer.slots & taker.slots for offer, taker in takers if taker is not None)
-        top = max(self.epochs["currentEpoch"], *(node.config_epoch for node in nodes.values()), 0)
+        top = max(self.epochs["currentEpoch"], *(node.config_epoch for node in nodes.values()))
+        top = max([top, *open_votes.values(), *(leader.epoch for leader in leaders.values())])
         return ClusterView(
             me.id,
             nodes,
@@ -278,7 +299,20 @@ class _Reader:
             voter_list=self.voter_list,
             holders=self.holders,
             longest_lease_ms=self.epochs.get(_LONGEST_LEASE, 0),
+            uncertain=_parse_slots(uncertain.removeprefix(_UNCERTAIN)),
+            leaders=leaders,
+            open_votes=open_votes,
         )
+
+
+def _vars_of(epochs: Mapping[str, int], kind: str, count: int) -> Iterator[tuple[list[str], int]]:
+    """Yield the IDs and the value of each var whose name is ``kind:ID:ID``, with so many IDs."""
+    for name, epoch in epochs.items():
+        first, *ids = name.split(":")
+        if first == kind:
+            if len(ids) != count or not all(map(valid_id, ids)):
+                raise ValueError(f"invalid var: {name:.200}")
+            yield ids, epoch
 
 
 def _parse_slots(text: str) -> int:

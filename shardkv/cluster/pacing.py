@@ -59,7 +59,7 @@ def next_turn(core: Core) -> float:
 
 def _needs_links(core: Core) -> bool:
     """A primary must reach most nodes to lead. If it was elected soon after a restart, it must also tell the others."""
-    if not core.view.me.owns_slots or core.comparison.pending:
+    if not core.needs_lease or core.comparison.pending:
         return False
     if any(peer.born <= core.started and not peer.links.silent_links for peer in core.untried_peers()):
         return True

@@ -160,6 +160,10 @@ class Announced:
     summary: bytes = b""
     is_since_0_8: bool = False
     """Whether the peer runs version 0.8.0 or a later one."""
+    is_before_0_9: bool = False
+    """Whether the peer has been heard, and runs a version before 0.9.0."""
+    fence: int = 0
+    """``Header.fence`` when the peer was last confirmed, or was a replica."""
     discovered: bool = False
     """Whether a Sentinel client has asked the peer for an address."""
 
@@ -249,9 +253,6 @@ class Peer:
     """Until this time, a link that uses the peer's ID must have proven the password (``admission.py``)."""
     orphaned_at: float = 0.0
     """Since when the peer has been a primary without a working replica (``replica_migration.py``)."""
-    unclaimed: int = 0
-    """The slots that the view assigns to the peer although its own last header does not claim them. Any node that
-    claims them may have them (``slot_claims.py``)."""
     copy_id: str = ""
     """The ID of the peer's copy, according to its last ``SyncAck`` (``quorum/leading.py``)."""
     knows_standby: bool = False

@@ -13,7 +13,7 @@ class Phase(Enum):
     FOLLOWING = "following"  #: a replica
     CAMPAIGNING = "campaigning"  #: a replica that stands for election
     IDLE = "idle"  #: a primary without slots
-    COMPARING = "comparing"  #: the owner of slots, whose data may be older than another copy's
+    COMPARING = "comparing"  #: a primary whose data may be older than another copy's
     AWAITING_LEASE = "awaiting-lease"  #: most voters do not back it yet, or any more
     AWAITING_LEADERSHIP = "awaiting-leadership"  #: most nodes have not recorded its in-sync set
     SERVING = "serving"

@@ -19,7 +19,7 @@ LEASE_MAX = 3600.0
 
 
 class Promise(NamedTuple):
-    """A promise to one node. ``epoch`` is that node's config epoch at the time when it asked."""
+    """A promise to one node. ``epoch`` is that of the node's election."""
 
     node: NodeId
     epoch: int
@@ -63,11 +63,11 @@ class Promises:
         return ceil(1000 * max((each.seconds for each in self._by_shard.values() if now < each.until), default=0))
 
     def take_back(self, shard: str, node: NodeId, epoch: int) -> None:
-        """Forget the promise to a node that has become the replica of a primary with this config epoch."""
+        """Forget the promise to a node that has become the replica of a primary that was elected in this epoch."""
         promise = self._by_shard.get(shard)
         if promise is not None and promise.node == node and epoch > promise.epoch:
             del self._by_shard[shard]
 
     def take_back_all(self, node: NodeId) -> None:
-        """Forget the promises that this node has made to itself, because it has no slots any more."""
+        """Forget the promises that this node has made to itself, because it needs no lease any more."""
         self._by_shard = {shard: promise for shard, promise in self._by_shard.items() if promise.node != node}

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from .bus.messages import (
     DISCOVERED,
+    UNCONFIRMED,
     UNSETTLED,
     Alert,
     Fail,
@@ -52,7 +53,7 @@ def is_routine(core: Core, event: Event, reported: Progress) -> bool:
     ``reported`` is the last ``Progress`` before the event."""
     if type(event) is Received:
         message = event.message
-        if message.header.mflags & ~(DISCOVERED | UNSETTLED) or message.header.strays:
+        if message.header.mflags & ~(DISCOVERED | UNSETTLED | UNCONFIRMED) or message.header.strays:
             return False
         return message.agreed and is_up_to_date(core) if type(message) is SyncAck else type(message) in _MESSAGES
     if type(event) is Progress:
@@ -93,8 +94,11 @@ def is_at_rest(core: Core) -> bool:
         or order.refusal
         or order.missing
         or core.manual.until is not None
-        or core.manual.resumed_at is not None
+        or core.election.candidacy is not None
+        or (view.me.is_primary and not core.was_confirmed)
         or core.change is not None
         or core.succession.taking
+        or core.fence.secured is not core.fence.state
+        or core.fence.offered
         or core.tail.sibling
     )

@@ -14,25 +14,28 @@ AWAITING_LEADERSHIP   most nodes have recorded its in-sync set               ``q
 
 A restarted primary begins with LOADING and COMPARING. It asks for the lease and for leadership at once, and falls back
 to these phases when one of them runs out. Without ``durability quorum`` it needs no leadership.
+A primary with replicas but without slots goes through the same phases, and ends in IDLE.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from .confirmation import NO_LEADERSHIP, NO_LEASE, is_confirmed, why_unconfirmed
 from .failover.comparison import compare
-from .failover.election import campaign
+from .failover.election import campaign, stand_again
 from .failover.manual_failover import tend_manual
 from .failover.primary_watch import watch
 from .failover.resignation import resign_if_unable, resign_if_unfollowed
 from .failover.tail import end_fetch_if_done
 from .failure_detection import assess_if_due, is_lost_alone
 from .front import serving
-from .migration.losses import follow_failed_heir
+from .leaders import follow_leader
 from .phases import Phase, Standing
 from .quorum.durability import is_member, is_standby
 from .quorum.leading import awaits_replicas, has_leadership, lead_shard
 from .quorum.replies import TOO_FEW_REPLICAS, allow_time_to_ask, await_copies
+from .slot_claims import announce
 from .voters.leases import renew_lease
 
 if TYPE_CHECKING:
@@ -41,18 +44,21 @@ if TYPE_CHECKING:
 
 def advance(core: Core) -> None:
     """Take every step that is possible now. Called after every event."""
-    follow_failed_heir(core)
+    follow_leader(core)
     tend_manual(core)
     end_fetch_if_done(core)
     if core.view.me.is_replica:
         watch(core)
         campaign(core)
     compare(core)
+    if core.view.me.is_primary:
+        stand_again(core)
     renew_lease(core)
     allow_time_to_ask(core)
     assess_if_due(core)
     lead_shard(core)
     _enter(core, _standing(core))
+    _note_confirmation(core)
     await_copies(core)
     resign_if_unable(core)
     resign_if_unfollowed(core)
@@ -71,17 +77,30 @@ def _standing(core: Core) -> Standing:
         phase = Phase.CAMPAIGNING if candidacy is not None and candidacy.epoch else Phase.FOLLOWING
         outside = "" if is_member(core) or is_standby(core) else "its copy is not in the in-sync set"
         return Standing(phase, down or cut or outside)
-    if not view.me.slots:
+    if view.is_replaced(view.me):
+        return Standing(Phase.AWAITING_LEASE, why_unconfirmed(core, core.now))
+    if not core.needs_lease:
         return Standing(Phase.IDLE, down or cut if view.assigned else "it has not joined a cluster with slots")
     if core.comparison.pending:
         return Standing(Phase.COMPARING, core.comparison.reason)
     if down and not core.health.backed:
-        return Standing(Phase.AWAITING_LEASE, "most voters have not confirmed that it is the primary")
+        return Standing(Phase.AWAITING_LEASE, NO_LEASE)
     if awaits_replicas(core):
         return Standing(Phase.AWAITING_LEADERSHIP, TOO_FEW_REPLICAS)
     if core.settings.quorum and not has_leadership(core):
-        return Standing(Phase.AWAITING_LEADERSHIP, "no majority of nodes agrees which copies are in sync")
-    return Standing(Phase.SERVING if core.manual.pausing_for is None else Phase.RESIGNING, down or cut)
+        return Standing(Phase.AWAITING_LEADERSHIP, NO_LEADERSHIP)
+    if core.manual.pausing_for is not None:
+        return Standing(Phase.RESIGNING, down or cut)
+    return Standing(Phase.SERVING if view.me.slots else Phase.IDLE, down or cut)
+
+
+def _note_confirmation(core: Core) -> None:
+    """Until a new leader has recorded a set, a copy of the old set may replace it that lacks its last slot state. So
+    its claims become certain only then. For slots that it has taken, that is urgent news."""
+    before, core.was_confirmed = core.has_certain_claims, is_confirmed(core)
+    core.has_certain_claims = core.was_confirmed and not (core.leadership.term and core.leadership.recorded is None)
+    if core.has_certain_claims and not before and core.view.taken:
+        announce(core)
 
 
 def _cut_from_primary(core: Core) -> str:
@@ -99,11 +118,11 @@ def _enter(core: Core, standing: Standing) -> None:
     before, core.standing = core.standing, standing
     if standing.phase is before.phase:
         return
-    lead, owns = core.leadership, core.view.me.owns_slots
-    if not owns:
+    lead = core.leadership
+    if not core.needs_lease:
         core.promises.take_back_all(core.view.myself)
-    # Only the owner of slots compares, leads or holds leases.
-    assert owns or not (core.comparison.pending or lead.term or core.leases.held)
+    # No other node compares, leads or holds leases.
+    assert core.needs_lease or not (core.comparison.pending or lead.term or core.leases.held)
     # With quorum durability, the copy that serves is in the set that a majority has recorded.
     if standing.phase is Phase.SERVING and core.settings.quorum:
         assert any(copy.node == core.view.myself for copy in lead.recorded or ())

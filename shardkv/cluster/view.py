@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property, reduce
 from itertools import compress, islice
 from operator import is_not, or_
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal, TypeAlias, TypeVar
 
 from .migration.offers import Offer
 from .nodes import (
@@ -24,6 +24,7 @@ from .nodes import (
     PFAIL,
     SLAVE,
     SLOTS,
+    Leader,
     Node,
     NodeId,
     ranges_of,
@@ -33,6 +34,7 @@ from .quorum.in_sync import InSync
 from .voters.records import NO_LIST, Holder, VoterList
 
 State: TypeAlias = Literal["ok", "fail"]
+_Record = TypeVar("_Record")
 
 _FOUND_OUT = ("me", "my_shard_primary", "owners", "assigned", "size", "majority_of_nodes", "shard_mates", "_replicas")
 """The cached properties that are computed from the nodes."""
@@ -56,6 +58,10 @@ class ClusterView:
     - ``overdue``: slots that have been in doubt for so long that requests no longer wait.
     - ``newborn``: the cluster is known never to have served a client.
     - ``in_sync``: the record for each shard with quorum durability.
+    - ``unclaimed``: slots that their owner in this view has stopped claiming. Any node that claims them may have them.
+    - ``uncertain``: slots that their owner in this view has not claimed with certainty (``slot_claims.py``).
+    - ``leaders``: who leads each shard (``leaders.py``).
+    - ``open_votes``: the epoch of this node's last vote in each shard, until it knows a leader as late as that.
     - ``longest_lease_ms``: the length of the longest lease that this node has promised (``promises.py``).
     - ``voter_list``, ``holders``: who counts for a majority, and whom this node last backed in each shard."""
 
@@ -77,6 +83,10 @@ class ClusterView:
     overdue: int = 0
     disowned: int = 0
     longest_lease_ms: int = 0
+    unclaimed: int = 0
+    uncertain: int = 0
+    leaders: Mapping[str, Leader] = field(default_factory=dict)
+    open_votes: Mapping[str, int] = field(default_factory=dict)
 
     @classmethod
     def alone(cls, node: Node) -> ClusterView:
@@ -180,12 +190,22 @@ class ClusterView:
         me = self.me
         return [n for n in self.nodes.values() if n is not me and (n.primary == me.id or n.shard_id == me.shard_id)]
 
+    def leader_of(self, shard: str) -> Node | None:
+        """The primary that leads a shard. None if it is not known, or is no longer a primary of that shard."""
+        node = self.nodes.get(self.leaders[shard].node) if shard in self.leaders else None
+        return node if node is not None and node.is_primary and node.shard_id == shard else None
+
+    def elected_in(self, shard: str) -> int:
+        """The epoch of a shard's last known election, or 0."""
+        return self.leaders[shard].epoch if shard in self.leaders else 0
+
+    def is_replaced(self, node: Node) -> bool:
+        """Whether another node has won the last known election in a node's shard."""
+        return node.shard_id in self.leaders and self.leaders[node.shard_id].node != node.id
+
     def successor_of(self, node: Node) -> Node:
         """The primary that has replaced a node in its shard; the node itself if none has."""
-        if node.slots or node.primary is not None or not node.shard_id:
-            return self.nodes[node.primary or node.id]
-        related = (other for other in self.nodes.values() if other.slots and other.shard_id == node.shard_id)
-        return next(related, node)
+        return self.leader_of(node.shard_id) or self.nodes[node.primary or node.id]
 
     @property
     def offered_slots(self) -> int:
@@ -198,12 +218,11 @@ class ClusterView:
         return {one.target: sum(each.slots for each in self.offers if each.target == one.target) for one in self.offers}
 
     def taker_of(self, offer: Offer) -> Node | None:
-        """The node that knows whether an offer was taken, which is its target or the successor of that. None if the
+        """The node that knows whether an offer was taken, which is the leader of the target's shard. None if the
         target and its whole shard have been forgotten."""
-        shard = [node for node in self.nodes.values() if node.shard_id == offer.shard and offer.shard]
-        if offer.target in self.nodes and not any(node.slots for node in shard):
-            return self.successor_of(self.nodes[offer.target])
-        return max(shard, key=lambda node: (bool(node.slots), node.config_epoch), default=None)
+        members = (node for node in self.nodes.values() if node.shard_id == offer.shard and offer.shard)
+        taker = self.leader_of(offer.shard) or max(members, key=lambda node: node.is_primary, default=None)
+        return taker or (self.successor_of(self.nodes[offer.target]) if offer.target in self.nodes else None)
 
     def taken_from(self, claimant: NodeId) -> int:
         """The slots that were taken from ``claimant`` by command, or from another node of its shard."""
@@ -265,24 +284,51 @@ class ClusterView:
 
     def without(self, gone: Iterable[NodeId]) -> ClusterView:
         """Without these nodes. Their slots become unassigned, their replicas lose their primary, and their migrations
-        end."""
+        end. If a leader leaves slots behind, the primary that it has replaced may claim them again."""
         leaving = dict.fromkeys(gone)
         nodes = {
             node.id: replace(node, primary=None) if node.primary in leaving else node
             for node in self.nodes.values()
             if node.id not in leaving
         }
+        shards = {node.shard_id for node in nodes.values()}
+        owners = {(node.shard_id, node.id) for node in map(self.nodes.get, leaving) if node is not None and node.slots}
+        leaders = {shard: leader for shard, leader in self.leaders.items() if (shard, leader.node) not in owners}
         return self.but(
             nodes=nodes,
+            leaders=_of_shards(leaders, shards),
+            open_votes=_of_shards(self.open_votes, shards),
             migrating={slot: node for slot, node in self.migrating.items() if node not in leaving},
             importing={slot: node for slot, node in self.importing.items() if node not in leaving},
             taken={node: slots for node, slots in self.taken.items() if node not in leaving},
-            in_sync=self._of_shards({node.shard_id for node in nodes.values()}) if self.in_sync else self.in_sync,
+            in_sync=_of_shards(self.in_sync, shards) if self.in_sync else self.in_sync,
             holders={shard: holder for shard, holder in self.holders.items() if holder.node not in leaving},
         )
 
-    def _of_shards(self, shards: set[str]) -> Mapping[str, InSync]:
-        return {shard: noted for shard, noted in self.in_sync.items() if shard in shards}
+    def led_by(self, shard: str, leader: Leader) -> ClusterView:
+        """With a shard's new leader. If that is known to be another node of the shard, it has the shard's slots."""
+        votes = {each: epoch for each, epoch in self.open_votes.items() if each != shard or epoch > leader.epoch}
+        current = max(self.current_epoch, leader.epoch)
+        view = self.but(leaders={**self.leaders, shard: leader}, open_votes=votes, current_epoch=current)
+        heir = self.nodes[leader.node]
+        if heir.shard_id != shard or heir.id == self.myself:
+            return view
+        view = view.promote(heir.id)
+        for former in self.nodes.values():
+            if former.shard_id == shard and former is not heir:
+                view = view._passing_marks(former.id, heir.id)
+                if former.slots:  # The heir's own claim, in the epoch of its election, may have other slots.
+                    epoch = heir.config_epoch or min(former.config_epoch, max(leader.epoch - 1, 0))
+                    view = view.assign(heir.id, former.slots).amend(heir.id, config_epoch=epoch)
+        return view.but(unclaimed=self.unclaimed, uncertain=self.uncertain)
+
+    def with_first_leaders(self) -> ClusterView:
+        """With the leaders that a new node, or the nodes.conf of a version before 0.9.0, does not name."""
+        owners = [] if self.leaders else [node for node in self.nodes.values() if node.slots]
+        owners.sort(key=lambda node: (node.config_epoch, node.id))
+        leaders = {self.me.shard_id or self.myself: Leader(0, self.myself)} if self.me.is_primary else {}
+        leaders |= {node.shard_id or node.id: Leader(node.config_epoch, node.id) for node in owners}
+        return self.but(leaders={**leaders, **self.leaders})
 
     def noting(self, shard: str, noted: InSync) -> ClusterView:
         """Return a view with this in-sync set for a shard, or the same view if it has that set already."""
@@ -304,7 +350,9 @@ class ClusterView:
         had = nodes[node].slots
         size += bool(slots) and not had
         nodes[node] = replace(nodes[node], slots=had | slots if had else slots)
-        return self.but(nodes=nodes)._with_cached(assigned | slots, size)._without_lost_marks()
+        uncertain = self.uncertain & ~slots if node == self.myself else self.uncertain | slots & ~self.nodes[node].slots
+        view = self.but(nodes=nodes, unclaimed=self.unclaimed & ~slots, uncertain=uncertain)
+        return view._with_cached(assigned | slots, size)._without_lost_marks()
 
     def unassign(self, slots: int) -> ClusterView:
         """With these slots unassigned."""
@@ -352,13 +400,18 @@ class ClusterView:
             view = view.flag(primary, on=MIGRATE_TO)
         if node == self.myself:
             return view.but(migrating={}, importing={}, taken={}, offers=())
-        if node in self.taken:
-            # It no longer claims slots. Its new primary may have inherited the claims, unless that is this node.
-            taken = {other: slots for other, slots in self.taken.items() if other != node}
-            if primary not in (None, self.myself):
-                taken[primary] = taken.get(primary, 0) | self.taken[node]
-            view = view.but(taken=taken)
-        return view
+        leader = view.leader_of(old.shard_id)
+        heir = primary if shard == old.shard_id else None
+        return view._passing_marks(node, heir if leader is None else leader.id)
+
+    def _passing_marks(self, node: NodeId, heir: NodeId | None) -> ClusterView:
+        """With the slots that were taken from a node counted as taken from the heir of its claims, if there is one."""
+        if node not in self.taken:
+            return self
+        taken = {other: slots for other, slots in self.taken.items() if other != node}
+        if heir is not None and heir != self.myself:
+            taken[heir] = taken.get(heir, 0) | self.taken[node]
+        return self.but(taken=taken)
 
     def bump(self) -> ClusterView:
         """With this node's config epoch bumped above all others, without consensus."""
@@ -378,6 +431,8 @@ class ClusterView:
         if self.strays | self.disowned != other.strays | other.disowned:
             return True
         if (self.in_sync, self.voter_list, self.holders) != (other.in_sync, other.voter_list, other.holders):
+            return True
+        if (self.leaders, self.open_votes, self.uncertain) != (other.leaders, other.open_votes, other.uncertain):
             return True
         if self.nodes is other.nodes:
             return False
@@ -409,6 +464,8 @@ class ClusterView:
         arriving = self.strays & ~(other.strays | before.slots)
         return (
             self.last_vote_epoch != other.last_vote_epoch
+            or self.open_votes != other.open_votes
+            or self.leaders.get(me.shard_id) != other.leaders.get(me.shard_id)
             or self.longest_lease_ms > other.longest_lease_ms
             or (self.voter_list, self.holders) != (other.voter_list, other.holders)
             or (self.in_sync is not other.in_sync and self._leaders_beside(other) != other._leaders_beside(self))
@@ -467,6 +524,10 @@ class ClusterView:
         assert all(slots and not slots & ~self.me.slots for slots in self.taken.values())
         assert all(node in self.nodes and node != self.myself for node in self.taken)
         assert slots_of(seen) == tuple(slot for slot, owner in enumerate(self.owners) if owner is not None)
+
+
+def _of_shards(records: Mapping[str, _Record], shards: set[str]) -> Mapping[str, _Record]:
+    return {shard: record for shard, record in records.items() if shard in shards}
 
 
 def _durable_part(node: Node) -> Node:

@@ -16,8 +16,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from .nodes import FAILING, MYSELF, Node, NodeId
-from .voters.leases import backed_until
+from .bus.messages import Header
+from .leaders import has_successor
+from .nodes import FAILING, MASTER, MYSELF, Node, NodeId
+from .voters.ballots import open_vote
+from .voters.leases import backed_until, end_of_lease
 
 if TYPE_CHECKING:
     from .core import Core
@@ -27,22 +30,21 @@ _SPARE = 4
 
 
 def partners(core: Core) -> dict[NodeId, None]:
-    """The lease partners of a primary with slots: the next primaries in id order. Empty for other nodes."""
+    """The lease partners of a primary: the next primaries with slots in id order. Empty if it needs no lease."""
     view, before = core.view, core.partners.chosen_from
-    if view.voter_list.ids:
+    if view.voter_list.ids or not core.needs_lease:
+        core.partners.chosen_from = None
         return {}
     if before is not None and view.nodes is before.nodes:
         return core.partners.ids
     core.partners.chosen_from = view
     if before is not None and all(_stands(old) == _stands(new) for old, new in view.changes_since(before)):
         return core.partners.ids
-    core.partners.ids = {}
-    if view.me.owns_slots:
-        voters = sorted(node.id for node in view.nodes.values() if node.owns_slots and not node.flags & FAILING)
-        start = next((index for index, node in enumerate(voters) if node > view.myself), 0)
-        ring = [node for node in voters[start:] + voters[:start] if node != view.myself]
-        needed = view.quorum - 1
-        core.partners.ids = dict.fromkeys(ring[: needed + needed // _SPARE + 1])
+    voters = sorted(node.id for node in view.nodes.values() if node.owns_slots and not node.flags & FAILING)
+    start = next((index for index, node in enumerate(voters) if node > view.myself), 0)
+    ring = [node for node in voters[start:] + voters[:start] if node != view.myself]
+    needed = view.quorum - view.me.owns_slots
+    core.partners.ids = dict.fromkeys(ring[: needed + needed // _SPARE + 1])
     return core.partners.ids
 
 
@@ -55,21 +57,33 @@ def _stands(node: Node | None) -> tuple[str, bool] | None:
     )
 
 
-def distrusts(core: Core, node: NodeId) -> bool:
-    """Whether this node must not extend a primary's lease, because a replica has replaced it or may be about to."""
-    view = core.view
-    primary = view.nodes.get(node)
-    if primary is None or primary.is_replica or view.voter_list.ids:
+def distrusts(core: Core, header: Header) -> bool:
+    """Whether this node must not extend the sender's lease, because a replica has replaced it or may be about to."""
+    view, sender = core.view, core.view.nodes.get(header.sender)
+    if not header.flags & MASTER or view.voter_list.ids:
         return False
-    return view.successor_of(primary) is not primary or bool(primary.flags & FAILING and view.replicas_of(node))
+    is_suspected = sender is not None and sender.flags & FAILING and view.replicas_of(sender.id)
+    elected_in = 0 if header.leader is None else header.leader.epoch
+    return bool(is_suspected) or has_successor(core, header) or open_vote(core, header.shard_id) > elected_in
 
 
 def leased_until(core: Core) -> float:
     """When the lease expires unless more pings are answered. Infinite if this primary alone is a majority. Promotion
     also grants a lease."""
+    answered = backed_until(core) if core.view.voter_list.ids else _last_backed(core) + core.settings.node_timeout
+    return max(answered, core.leases.granted_until)
+
+
+def is_renewed_since(core: Core, moment: float) -> bool:
+    """Whether most voters have extended the lease in answer to a message of this time or a later one."""
+    return (
+        backed_until(core) >= end_of_lease(core, moment) if core.view.voter_list.ids else _last_backed(core) >= moment
+    )
+
+
+def _last_backed(core: Core) -> float:
+    """Return when the last pings were sent that a majority of the primaries with slots has answered."""
     view, peers = core.view, core.peers
-    if view.voter_list.ids:
-        return max(backed_until(core), core.leases.granted_until)
     needed = view.quorum - view.me.owns_slots
     if needed <= 0:
         return float("inf")
@@ -77,8 +91,7 @@ def leased_until(core: Core) -> float:
         (peers[node.id].pings.backed for node in view.nodes.values() if node.owns_slots and node.id in peers),
         reverse=True,
     )
-    answered = acked[needed - 1] + core.settings.node_timeout if len(acked) >= needed else 0.0
-    return max(answered, core.leases.granted_until)
+    return acked[needed - 1] if len(acked) >= needed else 0.0
 
 
 def accepts_requests_until(core: Core) -> float:

@@ -155,6 +155,10 @@ class ClusterPort(Protocol):
         """The atomic slot migrations."""
 
     @property
+    def why_unconfirmed(self) -> str:
+        """Why no node may give up data on this one's word now; empty if it is the confirmed leader of its shard."""
+
+    @property
     def checks_replicas(self) -> bool:
         """Whether this restarted primary is still checking if a replica has newer data, and must not sync them."""
 

@@ -57,6 +57,8 @@ class Data:
     copy_id: str = ""
     whole: bool = False
     """As a replica: it has fully synced since its start."""
+    has_streamed: bool = False
+    """It has been linked to its present primary."""
     linked: str = ""
     """The primary that it is linked to."""
     fetches_from: str = ""
@@ -208,7 +210,7 @@ class DurableWorld(Cluster):
                 store.unanswered.clear()
             store.quorum_acks.apply_order(effect)
         elif isinstance(effect, Follow) and (effect.primary is None or effect.primary != host.following):
-            store.linked = ""
+            store.linked, store.has_streamed = "", False
             store.loaded = len(store.log) if effect.primary is None else None
             store.quorum_acks.begin(len(store.log))
             if effect.primary is not None:
@@ -269,8 +271,11 @@ class DurableWorld(Cluster):
         if store.linked != primary.name:
             if (host.name, primary.name) in self.cuts or primary.machine.checks_replicas:
                 return
+            is_full_sync = not (store.whole or there) or source.log[:there] != store.log
+            if is_full_sync and primary.machine.why_unconfirmed(self.now + primary.skew):
+                return
             store.linked = primary.name
-            if not (store.whole or there) or source.log[:there] != store.log:
+            if is_full_sync:
                 self._renew(store)
                 store.log, store.whole, store.state = [], False, None
                 store.loaded_at = self.now + self.full_sync_seconds + self.rng.random()
@@ -282,7 +287,7 @@ class DurableWorld(Cluster):
         if len(news) > 1 and self.rng.random() < self.jitter:
             news = news[: self.rng.randrange(len(news))]
         store.log += news
-        store.whole = True
+        store.whole = store.has_streamed = True
         if store.find_state(there):
             self._handle(host, Inherited(store.state))
         if self.syncs:
@@ -326,7 +331,7 @@ class DurableWorld(Cluster):
             for name, other in self.stores.items()
             if other.linked == host.name and self.is_offered(other) and self.hosts[name].machine is not None
         ]
-        silence = self.now - host.byte_at if store.whole else None
+        silence = self.now - host.byte_at if store.whole and store.has_streamed else None
         store.quorum_acks.look(self.now)
         states = store.quorum_acks.states(linked, self.now)
         serial = store.quorum_acks.order.serial
@@ -339,11 +344,14 @@ class DurableWorld(Cluster):
             position = Position(state.epoch, store.loaded or size, live=store.whole, term=state.term)
         replicated = state if self.is_replicated(host.name, store.stated) else None
         copies, transferring = (store.copy_id, states, serial), self._is_transferring(host)
-        progress = (size, size, silence, bool(store.linked), False, *copies, transferring, position, replicated)
+        keys = self._count_keys(host)
+        progress = (size, keys, silence, bool(store.linked), False, *copies, transferring, position, replicated)
         syncs = sum(
             other.linked == host.name and not self.is_offered(other) for other in map(self.stores.get, self.up())
         )
-        self._handle(host, Progress(*progress, disk_fault=host.disk_is_full, full_syncs=syncs))
+        self._handle(
+            host, Progress(*progress, disk_fault=host.disk_is_full, full_syncs=syncs, replicated_offset=store.stated)
+        )
 
     def is_replicated(self, name: str, offset: int) -> bool:
         """Whether a primary's replicas have acknowledged an offset, as ``SlotStateStream`` decides that."""
@@ -355,8 +363,11 @@ class DurableWorld(Cluster):
             acks.acknowledged_by(Copy(self.id(other), store.copy_id)) >= offset
             for other, store in self.stores.items()
             if store.linked == name and self.is_offered(store) and self.hosts[other].machine is not None
-            if not nodes[self.id(other)].flags & FAILING
+            if self.id(other) in nodes and not nodes[self.id(other)].flags & FAILING
         )
+
+    def _count_keys(self, host: Host) -> int:
+        return len(self.stores[host.name].log)
 
     def _is_transferring(self, host: Host) -> bool:
         return False

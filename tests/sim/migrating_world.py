@@ -285,7 +285,10 @@ class MigratingWorld(DurableWorld):
         try:
             number = yield from call(lambda: self.order(target, AcceptSlots(slots, machine.view.myself)))
             offer = Offer(number, slots, link.target.view.myself, link.target.view.me.shard_id)
-            while isinstance(reply := self.order(source, OfferSlots(offer)), ReplyError) and "TRYAGAIN" in reply.text:
+            until = self.now + 2 * TIMEOUT
+            while isinstance(reply := self.order(source, OfferSlots(offer)), ReplyError):
+                if "TRYAGAIN" not in reply.text or self.now > until:
+                    raise Broken
                 yield from self._resume(source, machine)
             self.progress += 1
             yield lambda: self.hosts[source].effects.persisted and machine.stage_of(offer) is not Stage.RECORDING

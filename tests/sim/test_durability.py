@@ -13,7 +13,7 @@ from random import Random
 
 import pytest
 
-from shardkv.cluster.orders import AddSlots, DelSlots, Failover
+from shardkv.cluster.orders import DelSlots, Failover
 from shardkv.resp.replies import OK
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.durable_world import DurableWorld
@@ -167,15 +167,18 @@ def test_a_replica_outside_the_set_says_why_it_does_not_take_over(seed):
 
 
 def test_a_primary_without_slots_does_not_overwrite_a_replica_that_may_have_more(seed: int) -> None:
-    """Its replica may be the last to have every acknowledged write, and not know its new primary yet."""
+    """Its replica may be the last to have every acknowledged write."""
     world = DurableWorld(6, seed, syncs=True, node_timeout=NODE_TIMEOUT)
     world.form_shards(3, 1)
-    assert not world.machine("n0").checks_replicas
-    slots = ((0, 5460),)
-    assert world.order("n0", DelSlots(slots)) == OK
+    assert world.order("n0", DelSlots(((0, 5460),))) == OK
+    world.wait(1)
+    world.crash("n0")
+    world.partition(["n0"], ["n3"])
+    world.restart("n0")
+    world.wait(3 * NODE_TIMEOUT)
     assert world.machine("n0").checks_replicas
-    assert world.order("n0", AddSlots(slots)) == OK
-    world.until(lambda: not world.machine("n0").checks_replicas, 10, "it leads its shard again")
+    world.heal()
+    world.until(lambda: world.view("n0").me.primary == world.id("n3"), 10, "the replica takes over")
 
 
 def go_wrong(mutation: Mutation, seed: int, most: int) -> bool:

@@ -136,23 +136,18 @@ def test_a_primary_without_slots_follows_the_winner_when_its_last_key_has_gone(c
     cluster.until(lambda: cluster.view("n0").me.primary == cluster.id("n1"), 5, "n0 follows n1")
 
 
-def test_two_primaries_of_one_shard_go_their_own_ways(pairs: Cluster) -> None:
-    """n3 takes the place of n0 without having heard that n0 has one slot more, which n0 goes on serving. From then on
-    n3 does not have what n0 has, and no claim of n3 may cost n0 its keys."""
-    operator = Operator(pairs)
-    pairs.cut(["n0"], ["n3"])
+def test_after_a_takeover_the_former_primary_follows_although_it_had_one_more_slot(pairs: Cluster) -> None:
+    """n3 takes the place of n0 without having heard that n0 has one slot more. The operator then assigns it."""
+    pairs.meddled = True  # Both choose an epoch without consensus.
+    pairs.cut(pairs.hosts, ["n3"])
     extra = 16383
     assert pairs.order("n0", SetSlotImporting(extra, pairs.id("n2"))) == OK
     assert pairs.order("n0", SetSlotNode(extra, pairs.id("n0"), keys=0)) == OK
-    pairs.until(lambda: pairs.view("n1").current_epoch == pairs.view("n0").me.config_epoch, 20, "n1 hears of it")
-    pairs.order("n1", BumpEpoch())
-    pairs.until(lambda: pairs.view("n3").current_epoch == pairs.view("n1").me.config_epoch, 20, "n3 hears of it")
+    pairs.until(lambda: pairs.view("n2").holder(extra) == pairs.id("n0"), 20, "n2 hears of it")
     assert pairs.order("n3", Failover(takeover=True)) == OK
     pairs.heal()
-    pairs.until(lambda: pairs.view("n0").owners[0] == pairs.id("n3"), 30, "n0 knows")
-    pairs.until(lambda: pairs.view("n0").me.slots == 1 << extra, 20, "n0 serves what it has left")
-    pairs.until(lambda: pairs.view("n0").me.shard_id != pairs.view("n3").me.shard_id, 20, "they are two shards")
-    operator.put("n0", extra, ["key"])
-    claim(pairs, "n3", extra, extra)
-    pairs.until(lambda: extra in pairs.view("n0").importing, 20, "n0 keeps what n3 lacks")
-    assert operator.held("n0", extra) == {"key"}
+    pairs.until(lambda: pairs.view("n0").me.is_replica, 30, "n0 follows")
+    assert not any(pairs.view(name).me.slots >> extra for name in pairs.hosts)
+    assert pairs.order("n3", SetSlotNode(extra, pairs.id("n3"), keys=0)) == OK
+    pairs.until(pairs.agreed, 30, "all nodes agree")
+    assert pairs.view("n0").me.primary == pairs.view("n0").holder(extra) == pairs.id("n3")

@@ -19,6 +19,7 @@ from shardkv.cluster.orders import BumpEpoch, Failover, SetSlotStable
 from tests.sim import mutations
 from tests.sim.migrating_world import MigratingWorld
 from tests.sim.mutations import Mutation
+from tests.sim.voter_world import give_voters
 from tests.support.anomalies import contradiction
 
 NODE_TIMEOUT = 1.0
@@ -102,7 +103,11 @@ class History:
         world.restart(*(name for name in world.hosts if name not in world.up()))
         self.work(4)
         world.until(lambda: not world.is_running(self.task), 30, "the migration ends")
-        world.until(self.finish, 60, "the slot has one owner, which has all of its keys", 0.5)
+        end = world.now + 60
+        while not self.finish():
+            if world.now > end:
+                return ["the slot does not get one owner that has all of its keys"]
+            world.wait(0.5)
         assert sum(each.ended < float("inf") for each in world.operations) >= len(OLD)
         return [why for key in OLD + NEW if (why := contradiction(world.operations, key, world.final(key)))]
 
@@ -163,9 +168,12 @@ def the_sources_replica_hears_no_header(seed: int) -> list[str]:
 
 def the_target_is_cut_off_as_it_takes_the_slot(seed: int) -> list[str]:
     history = History(seed, atomic=False)
+    give_voters(history.world, "n2", "n4", "n5")
     history.migrate_until(LAST_KEY_GONE)
-    history.world.cut(["n1"], history.world.hosts)
+    history.world.cut(["n1"], [name for name in history.world.hosts if name != "n0"])
+    history.world.cut(["n0"], ["n2", "n4", "n5"])  # No voter hears of the target's claim, not even from the source.
     history.migrate_until(LAST_KEY_GONE + 1)
+    history.world.wait(0.1)
     history.world.crash("n1")
     return history.faults()
 

@@ -8,9 +8,10 @@ from random import Random
 import pytest
 
 from shardkv.cluster import links, machine, message_handling, serving
-from shardkv.cluster.bus.messages import AuthRequest, StepAside
+from shardkv.cluster.bus.messages import AuthAck, AuthRequest, StepAside
+from shardkv.cluster.core import Core
 from shardkv.cluster.events import LinkLost
-from shardkv.cluster.failover import election, manual_failover, resignation, tail
+from shardkv.cluster.failover import election, manual_failover, tail
 from shardkv.cluster.failover.replica_staleness import ReplicaStaleness
 from shardkv.cluster.orders import Failover
 from shardkv.cluster.quorum import leading, replies
@@ -97,11 +98,19 @@ def test_a_running_primary_leaves_no_replica_ahead_of_its_successor(case):
 
 
 @pytest.mark.parametrize("waits", [True, False])
-def test_a_candidate_waits_for_writes_that_are_on_their_way_to_a_sibling(monkeypatch, waits):
-    disable(resignation, "_may_be_reconnecting", False)(monkeypatch)
-    if not waits:
-        disable(tail, "_may_get_more", False)(monkeypatch)
-    assert bool(run(search.find_violation, Case.parse("1 11 quorum change n0 forget_all_connections 0"))) != waits
+def test_a_candidate_waits_for_writes_that_are_on_their_way_to_a_sibling(seed, waits):
+    """The candidate has fetched all that its sibling has so far. The primary is running, and may have sent more."""
+    world = search.healthy_world(Case(seed, "quorum", "steady"))
+    core = world.machine("n1")._core
+    primary, sibling = core.peers[world.id("n0")], core.peers[world.id("n2")]
+    primary.announced.position = sibling.announced.position = core.position
+    primary.announced.offset, sibling.announced.offset = core.data.offset + waits, core.data.offset
+    tail._fetch(core, sibling)
+    tail.end_fetch_if_done(core)
+    assert (tail.wait_for_tail(core) is not None) == waits
+    core.now += NODE_TIMEOUT / 2
+    tail.end_fetch_if_done(core)
+    assert tail.wait_for_tail(core) is None
 
 
 def test_a_replica_stops_taking_over_when_its_primary_stops_asking(seed):
@@ -179,31 +188,29 @@ def test_a_replica_does_not_become_stale_while_its_restarted_primary_serves_nobo
     assert world.has_written_since(world.now - search.LONGEST_PAUSE) == is_discounted
 
 
-def test_a_primary_that_is_cut_off_as_it_outranks_a_lost_successor_does_not_displace_the_next(seed):
+def test_a_primary_that_is_cut_off_as_it_is_elected_again_does_not_displace_the_next(seed):
     world = search.healthy_world(Case(seed, "local", "failover"))
-    world.drops = lambda sender, _, message: isinstance(message, AuthRequest)
+    world.drops = lambda _, receiver, message: isinstance(message, AuthAck) and receiver == "n1"
     world.order("n1", Failover())
-    epoch = world.view("n0").me.config_epoch
-    assert world.run_until(lambda: world.view("n0").me.config_epoch > epoch, world.now + 5 * NODE_TIMEOUT)
+    shard = world.view("n0").me.shard_id
+    assert world.run_until(lambda: world.view("n0").elected_in(shard), world.now + 5 * NODE_TIMEOUT)
     world.heal()
     faults.vanish(world, "n0")
     world.wait(3 * NODE_TIMEOUT)
     [successor] = world.serving(0)
-    assert world.view(successor).me.config_epoch > world.view("n0").me.config_epoch
+    assert world.view(successor).elected_in(shard) > world.view("n0").elected_in(shard)
 
 
-def test_primaries_whose_manual_failovers_time_out_together_do_not_keep_outbidding_each_other(seed):
+def test_primaries_whose_manual_failovers_time_out_together_are_elected_again_once(seed):
     world = search.healthy_world(Case(seed, "local", "failover", shards=3))
     world.keys.clear()
-    world.drops = lambda sender, _, message: isinstance(message, AuthRequest)
-    before = world.view("n0").max_epoch
+    world.drops = lambda _, receiver, message: isinstance(message, AuthAck) and receiver in ("n3", "n4", "n5")
     for name in ("n3", "n4", "n5"):
         world.order(name, Failover())
-    world.wait(world.hosts["n0"].settings.manual_failover_timeout + 0.1)
-    epoch = max(world.view(name).max_epoch for name in world.hosts)
-    world.wait(1)
+    world.wait(world.hosts["n0"].settings.manual_failover_timeout + 2 * NODE_TIMEOUT)
     for name in ("n0", "n1", "n2"):
-        assert before < world.view(name).me.config_epoch < epoch + 12
+        assert sum("Elected again" in line for line in world.hosts[name].logs) == 1
+        assert not world.machine(name).standing.reason
 
 
 def shrink_the_set_freely(patch):
@@ -228,7 +235,7 @@ RULES = [
     (disable(manual_failover, "_has_lost_successor", False), "quorum failover n1", faults.crash),
     (disable(serving, "allow_time_to_ask", None), "quorum steady n0", faults.stall_all),
     (disable(machine, "receive_hint", None), "quorum steady n0", faults.run_slow_request),
-    (disable(manual_failover, "_outrank_lost_successor", None), "local failover n1", faults.vanish_for_long),
+    (disable(Core, "has_older_electors", True), "local failover n1", faults.vanish_for_long),
 ]
 
 

@@ -11,10 +11,11 @@ from random import Random
 
 import pytest
 
-from shardkv.cluster import gossip, serving, slot_claims
+from shardkv.cluster import gossip, leaders, serving, slot_claims
 from shardkv.cluster.bus.messages import SyncRequest
 from shardkv.cluster.failover import comparison, election
 from shardkv.cluster.failover.position import Position
+from shardkv.cluster.nodes import FAILING
 from shardkv.cluster.phases import Phase
 from shardkv.cluster.quorum import leading, replies
 from shardkv.state.replication.held_replies import HeldReplies
@@ -216,6 +217,14 @@ def winner_dies_before_the_old_primary_has_heard_of_it(seed):
     assert expect_service(world) < float("inf")
 
 
+def follow_no_failed_leader(patch):
+    def follow(core):
+        if not core.view.successor_of(core.view.me).flags & FAILING:
+            leaders.follow_leader(core)
+
+    patch.setattr(serving, "follow_leader", follow)
+
+
 def late_messages_hide_the_failed_primary(seed):
     """The last in-sync copy takes the dead primary for a replica of the other node, which it follows too."""
     world = three_hosts(seed)
@@ -319,8 +328,8 @@ RULES = [
     (copy_crashes_before_its_aof_is_rewritten, offer_at_once),
     (second_node_returns_after_the_primary_has_died, disable(election, "guarding_set", None)),
     (copy_has_missed_its_admission, disable(comparison, "_compare_without_primary", None)),
-    (winner_dies_before_the_old_primary_has_heard_of_it, disable(serving, "follow_failed_heir", None)),
-    (late_messages_hide_the_failed_primary, disable(slot_claims, "_name_failed_owner", False)),
+    (winner_dies_before_the_old_primary_has_heard_of_it, follow_no_failed_leader),
+    (late_messages_hide_the_failed_primary, disable(slot_claims, "outranking_owner", None)),
     (only_one_copy_is_left, count_lag),
     (disks_are_slow, fix_the_round),
     (disks_are_slow, claim_for_a_second),

@@ -12,6 +12,7 @@ from random import Random
 
 import pytest
 
+from shardkv.cluster import message_handling
 from shardkv.cluster.bus.messages import (
     AuthAck,
     AuthRequest,
@@ -267,12 +268,23 @@ def disable(module, name, result):
     return lambda patch: patch.setattr(module, name, lambda *_, **__: result)
 
 
+def forget_leaders(patch):
+    """A voter neither refuses a replaced primary nor tells it of its successor."""
+    patch.setattr(message_handling, "later_leader", lambda *_: None)
+    patch.setattr(leases, "_is_outdated", lambda *_: False)
+
+
+def ignore_own_votes(patch):
+    patch.setattr(leases, "_voted_against", lambda *_: False)
+    patch.setattr(leases, "open_vote", lambda *_: 0)
+
+
 RULES = {
     forced_failover_beside_a_live_primary: disable(Promises, "reason_to_refuse", ""),
     voters_restart_during_a_lease: forget_promises_at_restart,
-    replaced_primary_meets_a_voter_whose_view_is_old: disable(leases, "_is_outdated", False),
+    replaced_primary_meets_a_voter_whose_view_is_old: forget_leaders,
     primary_returns_before_the_vote: disable(election, "_backs_another", ""),
-    primary_returns_after_the_vote: disable(leases, "_voted_against", False),
+    primary_returns_after_the_vote: ignore_own_votes,
     primary_changes_during_a_planned_failover: keep_takeover,
     two_candidates_in_one_epoch: keep_own_vote_in_memory,
     candidate_with_less_data_stands_first: disable(election, "_has_more_data", ""),

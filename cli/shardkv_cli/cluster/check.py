@@ -129,6 +129,11 @@ def unlinked(seen: Survey) -> Iterator[Finding]:
         place, primary = (str(node.address),), members.get(node.line.primary or "")
         if not node.linked and node.copying:
             yield Finding("copying", f"{node.address} is still copying its primary's data", place)
+        elif not node.linked and primary is not None and primary.is_unconfirmed:
+            text = (
+                f"{node.address} keeps its data until its primary {primary.address} is confirmed: {primary.not_ready}"
+            )
+            yield Finding("unlinked", text, place)
         elif not node.linked:
             text = f"{node.address} is not replicating: it has no link to its primary (see its log)"
             yield Finding("unlinked", text, place)
@@ -141,7 +146,7 @@ def not_ready(seen: Survey) -> Iterator[Finding]:
     """Primaries that refuse reads or writes, and nodes that are stopping, for the reason that they give."""
     for node in seen.nodes:
         place, kind = (str(node.address),), "durability" if node.durability == "refusing" else "not-ready"
-        if node.not_ready and (node.line.slots or node.phase == "stopping"):
+        if node.not_ready and (node.line.slots or node.is_unconfirmed or node.phase == "stopping"):
             yield Finding(kind, f"{node.address} is not ready ({node.phase}): {node.not_ready}", place)
         elif kind == "durability":
             yield Finding(kind, f"{node.address} refuses reads and writes: durability quorum cannot be met now", place)

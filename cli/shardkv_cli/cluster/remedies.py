@@ -98,6 +98,8 @@ def _for_unlinked_replica(seen: Survey, node: NodeReport) -> str:
     for primary in seen.nodes:
         if primary.line.id == node.line.primary and primary.failure is not None:
             return for_lost_node(seen, primary)
+        if primary.line.id == node.line.primary and primary.is_unconfirmed:
+            return _for_refusal(seen, primary)
     return (
         f"If {node.address} stays without a link, correct the password, TLS option or firewall that its log points to, "
         f"or remove it: shardkv-admin remove-node {seen.asked} {node.address}"

@@ -69,6 +69,12 @@ class NodeReport:
         )
 
     @property
+    def is_unconfirmed(self) -> bool:
+        """Whether it is a primary that another node may have replaced. Waiting for replicas does not count."""
+        is_waiting = self.phase in ("comparing", "awaiting-lease", "awaiting-leadership")
+        return is_waiting and "min-replicas-to-write" not in self.not_ready
+
+    @property
     def has_disk_fault(self) -> bool:
         """Whether it answers writes with MISCONF."""
         return self.not_ready.startswith("it cannot write to its disk")

@@ -84,6 +84,8 @@ class Host:
         if self.copy_of != primary.name:
             if primary.machine.checks_replicas or not self.machine.primary_found:
                 return  # it does not serve replicas yet
+            if primary.data[: len(self.data)] != self.data and primary.machine.why_unconfirmed(now + primary.skew):
+                return
             self.copy_of, self.byte_at = primary.name, now
             self.data = list(primary.data)
         elif len(primary.data) > len(self.data) and primary.data[: len(self.data)] == self.data:

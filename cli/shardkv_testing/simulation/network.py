@@ -389,6 +389,8 @@ class Cluster:
         for effect in host.machine.handle(event, self.now + host.skew):
             if host.effects.admits(effect):
                 self._perform(host, effect)
+            elif (route := host.effects.take_restriction()) is not None:
+                self._perform(host, route)
         if host.counting is not None:
             slots, host.counting = host.counting, None
             filled = bitmap_of(slot for slot, keys in host.keys.items() if keys and slots >> slot & 1)

@@ -111,6 +111,7 @@ class ClusterNode:
         self._routed: ClusterView | None = None
         self._advances_seen = 0
         self._loading = True
+        self._has_free_slots = False  #: loaded keys are in slots that have no owner
         self._demoting = False  #: writes are paused until nodes.conf says that this node is a replica
         self._ordering = False  #: a CLUSTER command is running
         self._progress_needed = trio.Event()
@@ -237,24 +238,37 @@ class ClusterNode:
         return [digest.encode() for digest in hashes]
 
     def claim_loaded(self) -> None:
-        """After loading, claim or set to importing the foreign slots that hold keys. Skips slots that are left from
+        """After loading, set to importing the foreign slots that hold keys. Skips slots that are left from
         interrupted migrations or were lost during loading."""
-        filled = {slot for database in self._engine.keys.databases.opened for slot in database.live}
+        filled = self._filled_slots()
         self._loading = False
         self._progress_needed.set()  # its phase must not say "loading" until the next report
         self.slot_state_changed()
         if strays := bitmap_of(filled) & self.machine.inherited_strays:
             self._log("notice", f"{strays.bit_count()} slot(s) hold keys that a migration has left, which are hidden.")
         self.hidden.update()
-        orders, lines = claims_of(self.machine.view, filled)
+        self._has_free_slots = bool(bitmap_of(filled) & ~self.machine.view.assigned)
+        if foreign := foreign_slots(self.machine.view, filled):
+            self.driver.submit(KeysLeft(foreign))
+
+    def _filled_slots(self) -> set[int]:
+        return {slot for database in self._engine.keys.databases.opened for slot in database.live}
+
+    def claim_free_slots(self) -> None:
+        """Claim the unassigned slots that hold loaded keys, as soon as this node knows that it is still a primary."""
+        if not self._has_free_slots:
+            return
+        self.driver.submit(self._progress())
+        if self.machine.view.me.is_primary and self.why_unconfirmed:
+            return
+        self._has_free_slots = False
+        orders, lines = claims_of(self.machine.view, self._filled_slots())
         for line in lines:
             self._log("warning", line)
         for order in orders:
             reply = self.driver.order(order)
             if isinstance(reply, ReplyError):
                 self._log("warning", f"{order!r:.200} was refused: {reply.text}")
-        if foreign := foreign_slots(self.machine.view, filled):
-            self.driver.submit(KeysLeft(foreign))
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Serve the bus and the machine's deadlines until cancelled."""
@@ -280,6 +294,7 @@ class ClusterNode:
         """Report ``Progress`` to the machine periodically."""
         self._failover_pause.advance(clock.unix_ms())
         self.driver.submit(self._progress())
+        self.claim_free_slots()
         self._slot_states.write()
         taking, self._taking = self._taking, []
         for slots, callback in taking:
@@ -547,6 +562,11 @@ class ClusterNode:
     def checks_replicas(self) -> bool:
         """See ``ClusterPort``."""
         return self.machine.checks_replicas
+
+    @property
+    def why_unconfirmed(self) -> str:
+        """See ``ClusterPort``."""
+        return self.machine.why_unconfirmed(self._clock())
 
     def part_from(self, nodes: frozenset[NodeId]) -> frozenset[tuple[str, int]]:
         """Drop the bus messages of these nodes (DEBUG PARTITION) and return their addresses."""

@@ -175,6 +175,8 @@ class ClusterDriver:
                         answers.append(effect)
                     elif self._order.admits(effect):
                         self._perform(effect)
+                    elif (route := self._order.take_restriction()) is not None:
+                        self._perform(route)
         finally:
             self._busy = False
         if self._sleeps_until and self._machine.deadline != self._sleeps_until:

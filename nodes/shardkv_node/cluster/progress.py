@@ -22,4 +22,5 @@ def measure_progress(engine: Engine, slot_states: SlotStateStream, *, is_startin
     position, replicated = slot_states.position(loading=loading), slot_states.replicated
     data = (offset, keys, silence, linked, loading, copy_id, copies, serial, transferring, position, replicated)
     syncs = sum(bool(replica.follows) and replica.copy is None for replica in replication.primary.replicas.values())
-    return Progress(*data, disk_fault=engine.readiness.disk_fault is not None, full_syncs=syncs)
+    has_fault = engine.readiness.disk_fault is not None
+    return Progress(*data, disk_fault=has_fault, full_syncs=syncs, replicated_offset=slot_states.replicated_offset)

@@ -13,11 +13,14 @@ from dataclasses import dataclass
 from typing import Final, TypeAlias
 
 from ..failover.position import Position
+from ..nodes import Leader
 from ..quorum.in_sync import Copy, InSync
 from ..voters.records import VoterList
 
-VERSION: Final = 8
+VERSION: Final = 9
 """The version of the bus, which rises when the messages change. ``handshake`` has the oldest supported one."""
+LEADERS_VERSION: Final = 9
+"""The first version in which headers name the leader of their shard, which is that of shardkv 0.9.0."""
 
 PAUSED: Final = 1
 """Header.mflags: the sender is a primary that has paused its writes for a manual failover."""
@@ -31,6 +34,8 @@ RESIGNING: Final = 16
 stops, and asks its primary to admit a standby in its place (``resignation.py``)."""
 DISCOVERED: Final = 32
 """Header.mflags: a Sentinel client has asked the sender for an address since it started."""
+UNCONFIRMED: Final = 64
+"""Header.mflags: the sender is a primary that another node may have replaced (``confirmation.py``)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,6 +96,10 @@ class Header:
     """The sender's version of the bus. Versions before 0.8.0 do not send it."""
     summary: bytes = b""
     """The summary of the sender's view, if it has a voter list (``summary.py``)."""
+    leader: Leader | None = None
+    """Who leads the sender's shard, if the sender knows (``leaders.py``)."""
+    fence: int = 0
+    """The least offset with which a replica may replace the sender (``migration/fencing.py``)."""
 
 
 @dataclass(slots=True)
@@ -136,6 +145,10 @@ class Pong:
     clock: float = 0.0
     distrusts: bool = False
     """The reply must not extend the receiver's lease (``write_lease.py``)."""
+    later_leader: tuple[str, Leader] | None = None
+    """The receiver's shard and its leader, if the ping has named an earlier one."""
+    open_vote: int = 0
+    """The epoch of a vote because of which the receiver must be elected again (``voters/ballots.py``)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -202,6 +215,11 @@ class Update:
     node: str
     config_epoch: int
     slots: bytes
+    shard: str = ""
+    """The shard of that node. Versions before 0.9.0 do not send it."""
+    uncertain: bytes = b""
+    """Those of the slots that no other shard should give up for this claim (``slot_claims.py``)."""
+    leader: Leader | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from ..nodes import BITMAP_BYTES, MASTER, SLAVE, SLOTS
+from ..nodes import BITMAP_BYTES, MASTER, SLAVE, SLOTS, Leader
 from ..summary import SUMMARY_BYTES
 from ..voters.records import NO_LIST, VOTERS_MAX, VoterList
 
@@ -50,6 +50,11 @@ def valid_voters(voters: VoterList, current_epoch: int) -> bool:
     )
 
 
+def valid_leader(leader: Leader, current_epoch: int) -> bool:
+    """Whether a leader has a node ID, and was elected in an epoch that has begun."""
+    return valid_id(leader.node) and 0 <= leader.epoch <= current_epoch
+
+
 def valid_header(header: Header) -> bool:
     """Whether a header is valid."""
     return (
@@ -73,6 +78,7 @@ def valid_header(header: Header) -> bool:
         and 0 <= header.endpoint_port < 65536
         and 0 <= header.replica_port < 65536
         and (header.voters is None or valid_voters(header.voters, header.current_epoch))
+        and (header.leader is None or valid_leader(header.leader, header.current_epoch))
     )
 
 

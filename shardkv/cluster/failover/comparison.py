@@ -20,7 +20,6 @@ from ..bus.messages import StepAside
 from ..nodes import FAIL, FAILING, NOFAILOVER, NodeId
 from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, is_member
-from ..quorum.in_sync import InSync
 from ..retries import next_attempt
 from .position import Position
 from .resignation import ask_member_to_take_over
@@ -40,7 +39,7 @@ _INSIST_EVERY = 0.5
 def compare(core: Core) -> None:
     """Begin, advance or end the comparison. Called after every event."""
     core.comparison.due = inf
-    if not core.view.me.owns_slots:
+    if not core.needs_lease:
         if core.comparison.pending:
             _end(core)
         if core.view.my_shard_primary.flags & FAIL and _is_unproven(core):
@@ -52,22 +51,14 @@ def compare(core: Core) -> None:
         _compare_as_primary(core)
 
 
-def _binding_set(core: Core) -> InSync | None:
-    """Return the in-sync set that applies to this node, if any. None applies to a primary that keeps some slots beside
-    its successor, because it is about to form a new shard (``migration/losses.py``)."""
-    return None if core.losses.split else guarding_set(core)
-
-
 def _is_unproven(core: Core) -> bool:
     """Whether the shard has an in-sync set, and nothing shows yet that this copy has all of its writes."""
-    noted, lead = _binding_set(core), core.leadership
+    noted, lead = guarding_set(core), core.leadership
     return noted is not None and not (lead.term or lead.forced or is_member(core) or core.comparison.won == noted.since)
 
 
 def _compare_as_primary(core: Core) -> None:
     comparison = core.comparison
-    if any(node.slots for node in core.view.shard_mates):
-        core.losses.record_second_primary()
     _ask_for_copies(core)
     awaited, best = _survey(core)
     comparison.best = None if best is None else best.id
@@ -88,14 +79,14 @@ def _compare_as_primary(core: Core) -> None:
 
 
 def _end(core: Core) -> None:
-    noted = _binding_set(core) if core.view.me.owns_slots else None
+    noted = guarding_set(core) if core.needs_lease else None
     core.comparison = Comparison(core.now, won=None if noted is None else noted.since)
     core.health.assess_at(core.now)
 
 
 def _has_waited_in_vain(core: Core) -> bool:
     patience = _PATIENCE * core.settings.node_timeout
-    return _binding_set(core) is None and core.now >= core.comparison.electable_since + patience
+    return guarding_set(core) is None and core.now >= core.comparison.electable_since + patience
 
 
 def _may_elect(core: Core) -> bool:
@@ -113,7 +104,7 @@ def _compare_without_primary(core: Core) -> None:
 def _ask_for_copies(core: Core) -> None:
     """Ask all nodes for their copy IDs, and whether they know a newer in-sync set. When the set changes, the earlier
     answers are discarded."""
-    comparison, noted, question = core.comparison, _binding_set(core), evidence(core)
+    comparison, noted, question = core.comparison, guarding_set(core), evidence(core)
     if noted is None or question is None:
         return
     if comparison.version != noted.since:
@@ -147,7 +138,7 @@ def _survey(core: Core) -> tuple[list[NodeId], Peer | None]:
 def _other_members(core: Core) -> dict[NodeId, str]:
     """Return the other members of the in-sync set with their copy IDs, if they may have acknowledged writes that this
     node lacks."""
-    noted = _binding_set(core)
+    noted = guarding_set(core)
     copies = () if noted is None or is_member(core) else noted.copies
     return {copy.node: copy.copy_id for copy in copies if copy.node in core.peers}
 
@@ -159,7 +150,7 @@ def _has_reloaded(core: Core, peer: Peer, copy_id: str) -> bool:
 
 def _has_nothing(core: Core) -> bool:
     """Whether this node has restarted with no data at all, although its shard has an in-sync set."""
-    return _binding_set(core) is not None and not core.data.keys and not core.position.offset
+    return guarding_set(core) is not None and not core.data.keys and not core.position.offset
 
 
 def _expected(core: Core, able: list[Peer]) -> list[Peer]:
@@ -179,7 +170,7 @@ def _is_loading(peer: Peer) -> bool:
 
 def _is_live(core: Core, peer: Peer) -> bool:
     follows = core.view.nodes[peer.id].primary == core.view.myself
-    return follows and _binding_set(core) is None and (peer.announced.position is None or peer.announced.position.live)
+    return follows and guarding_set(core) is None and (peer.announced.position is None or peer.announced.position.live)
 
 
 def _position(peer: Peer) -> Position:
@@ -195,7 +186,7 @@ def _best(peers: list[Peer]) -> Peer | None:
 
 
 def _has_more(core: Core, peer: Peer) -> bool:
-    mine, noted = core.position, _binding_set(core)
+    mine, noted = core.position, guarding_set(core)
     unknown = not (mine.offset and peer.announced.position is not None and peer.announced.position.offset)
     if unknown and noted is not None and noted.names(peer.id) and not noted.names(core.view.myself):
         return bool(peer.announced.keys)  # there is nothing to compare, and only that copy was in sync

@@ -2,8 +2,10 @@
 
 The basic rules are those of Redis Cluster. A voter has one vote in each epoch, and writes it to disk before it sends
 it. A candidate needs a majority of all voters, including the failed ones. The epoch of the election becomes the
-winner's config epoch. These rules differ from Redis's:
+winner's config epoch, and makes it the shard's leader (``leaders.py``). These rules differ from Redis's:
 
+- A primary without slots is replaced like any other.
+- After an election without a known winner, the former primary must be elected again (``voters/ballots.py``).
 - If the cluster has a voter list (``voters``), replicas can be voters too. A candidate votes for itself under the same
   rules as for another node. A replica that is itself a candidate refuses a sibling with less data. The winner serves
   only after the voters have granted it a lease.
@@ -36,14 +38,16 @@ from typing import TYPE_CHECKING
 from ..bus.messages import FORCEACK, AuthAck, AuthRequest, Fail, Header
 from ..effects import Follow
 from ..gossip import ping_without_gossip
+from ..leaders import has_successor
 from ..migration.succession import inherit_slots, slot_state_of_shard
-from ..nodes import FAIL, FAILING, NOFAILOVER, Node, NodeId, unpack_bitmap
+from ..nodes import FAIL, FAILING, MASTER, NOFAILOVER, Leader, Node, NodeId
 from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, may_stand, reason_to_refuse
 from ..retries import is_backlogged, next_attempt
-from ..slot_claims import announce
+from ..slot_claims import announce, outranking_owner
 from ..stalls import delay_of_wait, extra_patience
-from ..voters.ballots import ballot_refusal, cast_vote
+from ..voters.ballots import ballot_refusal, cast_vote, open_vote
+from ..voters.leases import renew_lease_now
 from .state import Candidacy
 from .tail import wait_for_tail
 
@@ -98,9 +102,35 @@ def campaign(core: Core) -> None:
         election.due = candidacy.ask_again_at if candidacy.epoch else candidacy.election_at
 
 
+def stand_again(core: Core) -> None:
+    """Ask for votes as the primary, for as long as an open vote is later than its own election."""
+    election, view = core.election, core.view
+    challenge, election.due = max(election.challenged_in, open_vote(core, view.me.shard_id)), float("inf")
+    is_yielding = core.comparison.pending or core.manual.pausing_for is not None or view.is_replaced(view.me)
+    if challenge <= view.elected_in(view.me.shard_id) or is_yielding or core.has_older_electors(view.me.shard_id):
+        election.candidacy = None
+        return
+    candidacy = election.candidacy = election.candidacy or Candidacy(view.myself, core.now, 0)
+    if core.now >= candidacy.ask_again_at:
+        if candidacy.epoch < challenge or _is_lost(core, candidacy):
+            candidacy.epoch, candidacy.asked_at, candidacy.votes = choose_epoch(core, view.me), core.now, {}
+            core.set_view(view.in_epoch(candidacy.epoch))
+        _request(core, candidacy)
+    election.due = candidacy.ask_again_at
+
+
+def receive_open_vote(core: Core, epoch: int) -> None:
+    """A voter refuses to back this primary, because it has voted in this epoch."""
+    if core.view.me.is_primary and core.election.challenged_in < epoch <= core.view.current_epoch:
+        core.election.challenged_in = epoch
+        stand_again(core)
+
+
 def _needs_failover(core: Core, me: Node, primary: Node) -> bool:
     """Whether the primary needs replacing and this replica is eligible."""
-    if not primary.slots or not (core.manual.ordered or (primary.flags & FAIL and not me.flags & NOFAILOVER)):
+    if not (core.manual.ordered or (primary.flags & FAIL and not me.flags & NOFAILOVER)):
+        return False
+    if not primary.slots and core.has_older_electors(me.shard_id):
         return False
     if may_stand(core):
         return True
@@ -159,7 +189,7 @@ def choose_epoch(core: Core, primary: Node) -> int:
     view, state = core.view, slot_state_of_shard(core)
     first = 1 + (view.current_epoch if state is None else state.last_epoch(view.current_epoch))
     turn = sum(0 < node.slots < primary.slots for node in view.nodes.values())
-    return first + (turn - first) % view.size if _votes_by_shard(core) else first
+    return first + (turn - first) % view.size if view.size and _votes_by_shard(core) else first
 
 
 def _queue_before(core: Core, primary: NodeId) -> int:
@@ -274,27 +304,27 @@ def receive_vote(core: Core, voter: Peer, vote: AuthAck) -> None:
 
 
 def _count(core: Core, candidacy: Candidacy) -> None:
-    if sum(core.now < until for until in candidacy.votes.values()) >= core.view.quorum:
-        core.log("notice", f"Failover election won: I'm the new master, epoch {candidacy.epoch}.")
-        if core.view.voter_list.ids:  # the promotion grants no lease, except while the primary is known to be paused
-            core.leases.grant(core.manual.paused_until)
-        become_primary(core, candidacy.primary, candidacy.epoch)
+    if sum(core.now < until for until in candidacy.votes.values()) < core.view.quorum:
+        return
+    if candidacy.primary == core.view.myself:
+        core.log("notice", f"Elected again in epoch {candidacy.epoch}, after an election without a known winner.")
+        core.set_view(core.view.led_by(core.view.me.shard_id, Leader(candidacy.epoch, core.view.myself)))
+        core.election.candidacy = None
+        announce(core)
+        renew_lease_now(core)
+        return
+    core.log("notice", f"Failover election won: I'm the new master, epoch {candidacy.epoch}.")
+    if core.view.voter_list.ids:
+        # The promotion grants a lease only while the primary is known to be paused, and no other replica can win.
+        core.leases.grant(min(core.manual.paused_until, sorted(candidacy.votes.values())[-core.view.quorum]))
+    become_primary(core, candidacy.epoch)
 
 
-def become_primary(core: Core, primary: NodeId, epoch: int) -> None:
-    """Take over all slots of ``primary`` under ``epoch`` and broadcast the change."""
-    assert core.view.me.is_replica
-    slots = core.view.nodes[primary].slots
-    moves = (core.view.migrating, core.view.importing)
-    view = core.view.promote(core.view.myself).assign(core.view.myself, slots)
-    view = view.amend(view.myself, config_epoch=epoch)
-    # Keep the migrating and importing states that were replicated from the primary.
-    core.set_view(
-        view.but(
-            migrating={slot: there for slot, there in moves[0].items() if slots >> slot & 1},
-            importing=moves[1],
-        )
-    )
+def become_primary(core: Core, epoch: int) -> None:
+    """Lead this shard from ``epoch`` on, take over its slots, and broadcast the change."""
+    me = core.view.me
+    assert me.is_replica
+    core.set_view(core.view.promote(me.id).amend(me.id, config_epoch=epoch).led_by(me.shard_id, Leader(epoch, me.id)))
     core.election.candidacy = None
     core.manual.forget(core.election)
     core.out.append(Follow(None))
@@ -341,12 +371,7 @@ def _vote(core: Core, request: AuthRequest) -> None:
         primary.vote.counts_until, primary.vote.candidate = max(until, primary.vote.counts_until), candidate
         if not request.header.mflags & FORCEACK:
             primary.vote.opposed_until = primary.vote.counts_until
-    cast_vote(core, candidate, request.epoch, _shard_of(core, candidate))
-
-
-def _shard_of(core: Core, candidate: NodeId) -> str:
-    primary = core.view.nodes[core.view.nodes[candidate].primary or candidate]
-    return primary.shard_id or primary.id
+    cast_vote(core, candidate, request.epoch, request.header.shard_id, until if request.header.mflags & FORCEACK else 0)
 
 
 def _is_sibling(core: Core, node: NodeId) -> bool:
@@ -359,22 +384,28 @@ def _refusal(core: Core, request: AuthRequest) -> str:
     candidate, forced = header.sender, header.mflags & FORCEACK
     node = view.nodes[candidate]
     primary = view.nodes.get(node.primary or "")
-    if reason := ballot_refusal(core, candidate, request.epoch, header.voters, _shard_of(core, candidate)):
+    if reason := ballot_refusal(core, candidate, request.epoch, header.voters, header.shard_id):
         return reason
-    if not 0 < request.seconds <= _LONGEST_VOTE_LIFE or request.epoch <= header.config_epoch:
+    last_epoch = max(header.config_epoch, view.elected_in(header.shard_id))
+    if not 0 < request.seconds <= _LONGEST_VOTE_LIFE or request.epoch <= last_epoch:
         return "its request is invalid or out of date"
-    if node.is_primary or primary is None:
+    if header.flags & MASTER:
+        is_contested = has_successor(core, header) or _voted_for_another(core, candidate, candidate)
+        return "another node may be replacing it" if is_contested else ""
+    if primary is None:
         return "it is a primary, or its primary is not known"
+    if header.shard_id in view.leaders and view.leaders[header.shard_id].node != primary.id:
+        return "its primary does not lead its shard"
     if not primary.flags & FAIL and not forced:
         return "its primary is up"
     if not forced and (reason := _backs_another(core, primary, candidate) or _has_more_data(core, primary.id, header)):
         return reason
+    if not forced and header.offset < core.peers[primary.id].announced.fence:
+        return "it has missed a handover of slots. CLUSTER FAILOVER FORCE takes over regardless"
     if _voted_for_another(core, primary.id, candidate):
         return "I recently voted for another replica of its primary"
-    claimed = unpack_bitmap(header.slots)
-    for owner in view.nodes.values():
-        if owner.slots & claimed and owner.config_epoch > header.config_epoch:
-            return f"it claims slots that {owner.id} has under a greater epoch"
+    if (owner := outranking_owner(core, header)) is not None:
+        return f"it claims slots that {owner.id} has under a greater epoch"
     return reason_to_refuse(core, node)
 
 
@@ -388,6 +419,9 @@ def _has_more_data(core: Core, primary: NodeId, header: Header) -> str:
 
 
 def _voted_for_another(core: Core, primary: NodeId, candidate: NodeId) -> bool:
+    if primary == core.view.myself:  # It votes only in manual failovers, and has no record of itself as a peer.
+        election, shard = core.election, core.view.me.shard_id
+        return core.now < election.running_until.get(shard, 0.0) and election.last_votes[shard][1] != candidate
     peer = core.peers.get(primary)
     if peer is None or peer.vote.candidate in ("", candidate, core.view.myself):
         return False

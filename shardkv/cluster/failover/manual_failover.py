@@ -23,8 +23,7 @@ from ..quorum.leading import take_over
 from ..quorum.selection import usable
 from ..slot_claims import announce, bump_without_consensus
 from ..voters.changes import drop_lost_voters
-from ..voters.leases import backed_until, end_of_lease, renew_lease_now
-from .election import become_primary, choose_epoch
+from .election import become_primary
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -58,7 +57,7 @@ def fail_over(core: Core, order: Failover) -> Reply:
         bump_without_consensus(core)
         epoch = core.view.me.config_epoch or core.view.current_epoch
         reset_manual_failover(core)
-        become_primary(core, primary.id, epoch)
+        become_primary(core, epoch)
         take_over(core)
     elif order.force:
         core.log("notice", "Forced failover user request accepted.")
@@ -90,16 +89,12 @@ def time_out(core: Core) -> None:
     an expired failover."""
     if core.manual.until is not None and core.now >= core.manual.until:
         core.log("warning", "Manual failover timed out.")
-        if core.manual.paused and core.view.voter_list.ids and guarding_set(core) is None:
-            _ask_voters(core, reserved_epoch=0)
         reset_manual_failover(core)
 
 
 def tend_manual(core: Core) -> None:
     """Advance a manual failover. Called after every event."""
     me = core.view.me
-    if core.manual.resumed_at is not None:
-        _outrank_lost_successor(core, core.manual.resumed_at)
     if core.manual.pausing_for is not None and not me.is_primary:
         reset_manual_failover(core)  # the failover succeeded: another node is the primary
     if core.manual.pausing_for is not None and _has_lost_successor(core):
@@ -114,29 +109,6 @@ def tend_manual(core: Core) -> None:
         _start_election(core)
     elif _unanswered(core) and me.primary in core.peers:
         _request_pause(core, me.primary)
-
-
-def _ask_voters(core: Core, *, reserved_epoch: int) -> None:
-    core.manual.resumed_at, core.manual.reserved_epoch = core.now, reserved_epoch
-    renew_lease_now(core)
-
-
-def _outrank_lost_successor(core: Core, resumed_at: float) -> None:
-    """The replica may have won its election just before it was cut off. On its return it would replace this primary,
-    and discard all writes since. So the primary takes a greater epoch, after two renewals of its lease. The first
-    tells it the epoch of that election. The second tells the voters of the new epoch, so that later elections are in
-    greater ones, and shows that they know of no winner."""
-    if not (core.view.me.owns_slots and core.view.voter_list.ids) or core.manual.pausing_for is not None:
-        core.manual.resumed_at = None
-    elif backed_until(core) >= end_of_lease(core, resumed_at):
-        if not core.manual.reserved_epoch:
-            core.set_view(core.view.in_epoch(choose_epoch(core, core.view.me)))
-            _ask_voters(core, reserved_epoch=core.view.current_epoch)
-            return
-        core.manual.resumed_at = None
-        epoch = max(core.manual.reserved_epoch, core.view.me.config_epoch)
-        core.set_view(core.view.amend(core.view.myself, config_epoch=epoch))
-        announce(core)
 
 
 def _unanswered(core: Core) -> bool:

@@ -49,7 +49,7 @@ def resign(core: Core, order: Resign) -> Reply:
     if view.me.is_replica and standbys(core) and is_member(core):
         _ask(core, view.my_shard_primary.id)
         return int(order.waited < _PATIENCE)
-    if not view.me.slots:
+    if not core.needs_lease:
         replaced = 0 < order.waited < core.settings.manual_failover_timeout
         return int(replaced and (_tell_peers(core) or _is_still_needed(core)))
     if core.standing.phase in (Phase.LOADING, Phase.COMPARING):

@@ -19,7 +19,7 @@ class Watch:
 
 @dataclass(slots=True)
 class Candidacy:
-    """A replica's attempt to replace its primary."""
+    """A replica's attempt to replace its primary, or a primary's attempt to be elected again."""
 
     primary: NodeId
     election_at: float
@@ -47,6 +47,10 @@ class Election:
     before its restart."""
     last_votes: dict[str, tuple[int, NodeId]] = field(default_factory=dict)
     """The epoch and the candidate of this node's last vote, by shard. A change of voters has the empty name."""
+    running_until: dict[str, float] = field(default_factory=dict)
+    """Until when this node's last vote in a manual failover counts, by shard."""
+    challenged_in: int = 0
+    """The greatest epoch in which another node has an open vote in this primary's shard."""
     complained_at: float = -inf
     called_until: float = 0.0
     """Until this time the replica may stand for election although it has restarted. That is allowed when all members of
@@ -60,15 +64,16 @@ class Election:
         """Let this replica stand until that time, although its copy is not in the in-sync set."""
         self.called_until = until
 
-    def record_vote(self, shard: str, epoch: int, candidate: NodeId) -> None:
+    def record_vote(self, shard: str, epoch: int, candidate: NodeId, running_until: float) -> None:
         """This node has voted."""
+        self.running_until[shard] = running_until
         self.last_votes[shard] = (epoch, candidate)
         if not shard:
             self.closed_epoch = epoch
 
     def forget_votes(self) -> None:
         """This node has got a new ID, and its epochs begin again."""
-        self.closed_epoch, self.last_votes = 0, {}
+        self.closed_epoch, self.challenged_in, self.last_votes, self.running_until = 0, 0, {}, {}
 
 
 @dataclass(slots=True)
@@ -103,10 +108,6 @@ class ManualFailover:
     """When the primary last began to ask this replica to take over (``StepAside``)."""
     # ---- the primary
     pausing_for: NodeId | None = None
-    resumed_at: float | None = None
-    """When this primary's pause has timed out, until the voters have confirmed that it has no successor."""
-    reserved_epoch: int = 0
-    """The config epoch that it takes then, or 0 until it has chosen one."""
     pausing_since: float = 0.0
     successor_process: int = 0
     """The process of that replica, which forgets the failover if it restarts."""

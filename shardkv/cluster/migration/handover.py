@@ -4,9 +4,9 @@ source's part, and ``taking.py`` is the target's.
 1. Each offer has a number and one outcome: it is taken or withdrawn. The target draws the number and keeps it only in
    memory, so no other process can take the offer. A message with the number of an offer that is over changes nothing.
 2. The target draws a number only if it takes writes. The source pauses nothing before it has the number, and before the
-   offer is on its disk and known to its replicas.
+   offer is on its disk and known to every replica that could replace it (``fencing.py``).
 3. Until the source asks the target to take the slots, it can withdraw the offer by itself. From then on the slots are
-   *in doubt*, and the source does not serve them. Only the primary of the target's shard ends the doubt, by claiming
+   *in doubt*, and the source does not serve them. Only the leader of the target's shard ends the doubt, by claiming
    the slots or by answering ``WithdrawOffer``. After a restart or a failover of the source, all its offers are in
    doubt.
 4. A doubt never ends by time. Requests for the slots wait for ``Settings.handover_timeout``, and then get TRYAGAIN.
@@ -27,6 +27,7 @@ from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 
 from ..bus.messages import UNSETTLED, Header, OfferOutcome, WithdrawOffer
+from ..confirmation import is_confirmed
 from ..gossip import ping_without_gossip
 from ..nodes import FAILING, PFAIL, NodeId, pack_bitmap, unpack_bitmap
 from ..orders import DoubtSlots, GiveSlots, OfferSlots, WithdrawSlots
@@ -34,7 +35,8 @@ from ..peers import Peer
 from ..phases import Phase
 from ..retries import next_attempt
 from ..slot_claims import announce
-from .losses import follow_if_emptied, hand_over
+from .fencing import state_of_successors
+from .losses import drop_slots, follow_if_emptied
 from .offers import Offer, Stage
 from .state import Doubt
 
@@ -48,7 +50,7 @@ def stage_of(core: Core, offer: Offer) -> Stage:
         return Stage.OVER
     if offer in core.doubts.by_offer:
         return Stage.IN_DOUBT
-    known = core.replicated_state
+    known = state_of_successors(core)
     is_ready = known is not None and offer in known.offers and core.standing.phase is Phase.SERVING
     return Stage.READY if is_ready else Stage.RECORDING
 
@@ -122,15 +124,15 @@ def tend_offers(core: Core) -> None:
     are offers or doubts."""
     for offer in core.view.offers:
         _check_offer(core, offer)
-    view, doubts = core.view, core.doubts
+    view, doubts, may_ask = core.view, core.doubts, is_confirmed(core)
     doubts.by_offer = {offer: doubt for offer, doubt in doubts.by_offer.items() if offer in view.offers}
     doubted, overdue, doubts.due = 0, 0, inf
     for offer, doubt in doubts.by_offer.items():
-        if core.now >= max(doubt.withdraw_at, doubt.ask_again_at):
+        if may_ask and core.now >= max(doubt.withdraw_at, doubt.ask_again_at):
             doubt.ask_again_at = next_attempt(core, doubt.withdraw_at)
             _ask_for_outcome(core, offer)
         doubted |= offer.slots & view.me.slots
-        doubts.due = min(doubts.due, max(doubt.withdraw_at, doubt.ask_again_at))
+        doubts.due = min(doubts.due, max(doubt.withdraw_at, doubt.ask_again_at) if may_ask else inf)
         if core.now >= doubt.overdue_at:
             overdue |= offer.slots & view.me.slots
         else:
@@ -143,7 +145,7 @@ def _check_offer(core: Core, offer: Offer) -> None:
     view, taker = core.view, core.view.taker_of(offer)
     if taker is None or taker.id == view.myself:
         _resume(core, offer, "whose shard has left the cluster")
-    elif not offer.slots & (view.me.slots | core.losses.unclaimed.get(taker.id, 0)):
+    elif not offer.slots & view.me.slots:
         core.set_view(view.without_offer(offer))
     elif _has_lost_target(core, offer):
         if offer in core.doubts.by_offer:
@@ -187,8 +189,9 @@ def _ping(core: Core, node: NodeId) -> None:
 
 def receive_outcome(core: Core, sender: Peer, outcome: OfferOutcome) -> None:
     """End a doubt with the answer to ``WithdrawOffer``."""
-    for offer, doubt in core.doubts.by_offer.items():
-        if offer.number == outcome.number and doubt.asked == sender.id and stage_of(core, offer) is Stage.IN_DOUBT:
+    for offer in core.doubts.by_offer:
+        is_taker = core.view.taker_of(offer) is core.view.nodes[sender.id]
+        if offer.number == outcome.number and is_taker and stage_of(core, offer) is Stage.IN_DOUBT:
             if outcome.taken:
                 _give(core, offer)
             else:
@@ -199,7 +202,7 @@ def _give(core: Core, offer: Offer) -> None:
     taker, slots = core.view.taker_of(offer), offer.slots & core.view.me.slots
     if taker is not None and taker.is_primary:
         core.set_view(core.view.assign(taker.id, slots))
-        hand_over(core, slots)
+        drop_slots(core, slots)
         follow_if_emptied(core, taker.id)
         announce(core)
 

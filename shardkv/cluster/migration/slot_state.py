@@ -25,7 +25,7 @@ class SlotState:
     """A primary's config epoch, slots and migrations. The fields mean the same as in its view.
 
     ``left`` has the slots that the primary has lost, by new owner. ``taking`` has the slots that it is about to take,
-    by previous owner. With quorum durability, ``term`` is the epoch since which it leads its shard.
+    by previous owner. ``term`` is the epoch since which it leads its shard.
     """
 
     primary: NodeId

@@ -33,6 +33,20 @@ class Succession:
 
 
 @dataclass(slots=True)
+class Fence:
+    """The least offset that this primary demands of a successor. Its rules are in ``fencing.py``."""
+
+    offset: int = 0
+    state: SlotState | None = None
+    """The slot state that a replica with this offset has."""
+    raised_at: float = 0.0
+    secured: SlotState | None = None
+    """The last such state of whose offset most voters know."""
+    offered: int = 0
+    """The slots that a successor might still find offered in its slot state."""
+
+
+@dataclass(slots=True)
 class Doubt:
     """An offer of which the source does not know whether the target has taken it."""
 
@@ -57,29 +71,12 @@ class Doubts:
 class Losses:
     """The slots that other nodes have taken from this node's shard. Its rules are in ``losses.py``."""
 
-    unclaimed: dict[NodeId, int] = field(default_factory=dict)
-    """For each new owner, the slots that it has taken but has not yet claimed in a message of its own."""
     successor: NodeId | None = None
     """The node that took the last slot. This node replicates it once it has no keys left."""
-    split: bool = False
-    """Another node of this shard has also become a primary."""
-
-    def record(self, owner: NodeId, slots: int) -> None:
-        """Another node has taken these slots, but has not said so itself yet."""
-        self.unclaimed[owner] = self.unclaimed.get(owner, 0) | slots
-
-    def lose_last_slot(self, owner: NodeId) -> None:
-        """Another node has taken this node's last slot."""
-        self.successor = owner
-
-    def record_second_primary(self) -> None:
-        """Another node of this shard owns slots too."""
-        self.split = True
 
     def forget(self) -> None:
         """This node has left the cluster."""
         self.successor = None
-        self.unclaimed.clear()
 
 
 @dataclass(slots=True)

@@ -4,9 +4,9 @@ A primary has stray slots while it imports them, and after it has given slots aw
 replicas hold these keys too, so the primary lists the slots in its header. A replica marks them as stray, and keeps the
 mark until the slot is empty or belongs to its shard. A restarted node takes the marks from its nodes.conf.
 
-A node deletes the keys of such a slot only while it serves as a primary, and only when a primary of another shard
-claims the slot in a message. Until then these keys may be the only ones, because the node's own shard may have taken
-the slot without its knowledge.
+A node deletes the keys of such a slot only while it is confirmed (``confirmation.py``), and only when the confirmed
+leader of another shard claims the slot in a message. Until then these keys may be the only ones, because the node's own
+shard may have taken the slot without its knowledge.
 
 An older snapshot can bring deleted keys back. So nodes.conf lists a slot as stray until the node's shard owns or
 imports it again, even when the slot is empty (``ClusterView.disowned``).
@@ -16,12 +16,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ..bus.messages import Header, Pong
-from ..effects import DropSlots
+from ..bus.messages import UNCONFIRMED, Header, Pong
+from ..confirmation import is_confirmed
 from ..gossip import ping_without_gossip
-from ..nodes import Node, bitmap_of, slots_of, unpack_bitmap
+from ..nodes import Node, bitmap_of, unpack_bitmap
 from ..view import ClusterView
-from .losses import keep, may_delete_keys
+from .losses import drop_slots, keep
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -44,9 +44,9 @@ def tend_strays(core: Core, before: ClusterView) -> None:
             core.set_view(view.but(strays=view.strays | core.strays.inherited))
     if core.view is not before:
         _remember_strays(core, before)
-    if may_delete_keys(core) and not core.strays.owners_asked:
+    if core.was_confirmed and not core.strays.owners_asked:
         _ask_owners(core)
-    core.strays.owners_asked = may_delete_keys(core)
+    core.strays.owners_asked = core.was_confirmed
 
 
 def _remember_strays(core: Core, before: ClusterView) -> None:
@@ -88,11 +88,11 @@ def receive_strays(core: Core, sender: Node, header: Header) -> None:
     me = core.view.me
     if sender.id == me.primary:
         core.strays.named = unpack_bitmap(header.strays)
-    elif core.strays.inherited and may_delete_keys(core) and sender.shard_id != me.shard_id:
-        claimed = core.strays.inherited & sender.slots & unpack_bitmap(header.slots)
+    elif core.strays.inherited and is_confirmed(core) and not header.mflags & UNCONFIRMED:
+        claimed = core.strays.inherited & sender.slots & unpack_bitmap(header.slots) & ~unpack_bitmap(header.strays)
         core.strays.inherited &= ~claimed
         shard = {node.id for node in core.view.nodes.values() if node.shard_id == me.shard_id}
         arriving = claimed & bitmap_of(slot for slot, target in header.migrating if target in shard)
         keep(core, arriving)  # MIGRATE has begun to move these here, so the sender lacks their keys
         if claimed & ~arriving:
-            core.out.append(DropSlots(slots_of(claimed & ~arriving)))
+            drop_slots(core, claimed & ~arriving)

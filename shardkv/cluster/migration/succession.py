@@ -20,17 +20,19 @@ header.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import reduce
+from operator import or_
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Header
 from ..nodes import Node, NodeId, bitmap_of
-from ..phases import Phase
-from ..quorum.leading import leads
-from ..slot_claims import announce, take_slots
+from ..slot_claims import Claim, announce, take_slots
 from ..view import ClusterView
+from .fencing import state_of_successors, tend_fence
 from .handover import inherit_offers
+from .losses import settle_losses
 from .slot_state import SlotState
-from .taking import complete_taking, speaks_for_shard
+from .taking import complete_taking
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -44,6 +46,7 @@ def tend_succession(core: Core, before: ClusterView) -> None:
         core.succession.taking, core.succession.unsettled = {}, False
         if before.me.is_primary:
             core.succession.state = None  # ``Inherited`` tells which one its data has
+            tend_fence(core)
         elif state is not None and core.view is not before and _applies(core, state):
             _adopt(core, state, core.view.my_shard_primary.id)
         return
@@ -52,6 +55,7 @@ def tend_succession(core: Core, before: ClusterView) -> None:
     elif core.view is not before:
         _note_left(core, before)
     _renew(core)
+    tend_fence(core)
     if core.succession.taking and _may_claim(core):
         complete_taking(core)
         _renew(core)
@@ -61,8 +65,7 @@ def tend_succession(core: Core, before: ClusterView) -> None:
 
 
 def _may_claim(core: Core) -> bool:
-    is_known = not core.succession.unsettled and core.replicated_state is core.succession.state
-    return is_known and (core.settings.quorum or speaks_for_shard(core))
+    return not core.succession.unsettled and state_of_successors(core) is core.succession.state
 
 
 def _note_left(core: Core, before: ClusterView) -> None:
@@ -77,30 +80,30 @@ def _note_left(core: Core, before: ClusterView) -> None:
 
 
 def _renew(core: Core) -> None:
-    """Bring this primary's slot state up to date. A primary that may have less data than a replica, or is being
-    replaced, leaves it as it is, because it must not add to its replication stream."""
-    view, awaited = core.view, core.replies.order.copies
-    may_lead = leads(core) or not (view.me.slots or view.successor_of(view.me).slots)
-    is_new_term = core.succession.state is not None and core.succession.state.term != core.leadership.term
-    silent = core.comparison.pending or core.manual.pausing_for is not None or not may_lead or _has_lost_lease(core)
+    """Bring this primary's slot state up to date. A primary that is not confirmed, or is being replaced, must not add
+    to its replication stream. A replica that got more of it than the successor would need a full sync."""
+    view, awaited, term = core.view, core.replies.order.copies, _term(core)
+    is_new_term = core.succession.state is not None and core.succession.state.term != term
+    silent = not core.was_confirmed or core.manual.pausing_for is not None
     if not silent and (view is not core.succession.stated_view or is_new_term or core.succession.taking):
         core.succession.stated_view, me = view, view.me
         core.succession.left = {
             node: slots & ~me.slots for node, slots in core.succession.left.items() if slots & ~me.slots
         }
         moves = (view.migrating, view.importing, core.succession.left, view.offers, core.succession.taking, view.taken)
-        state = SlotState(me.id, me.shard_id, me.config_epoch, me.slots, *moves, core.leadership.term, view.strays)
-        needed = me.slots or view.importing or core.succession.taking or core.succession.state is not None
-        if needed and state != core.succession.state and view.successor_of(me).id == me.id:
+        state = SlotState(me.id, me.shard_id, me.config_epoch, me.slots, *moves, term, view.strays)
+        needed = core.needs_lease or view.importing or core.succession.taking or core.succession.state is not None
+        if needed and state != core.succession.state:
             core.succession.state = state
     core.succession.unsettled = (
         silent or awaited is None or (bool(awaited) and core.data.replicated is not core.succession.state)
     )
 
 
-def _has_lost_lease(core: Core) -> bool:
-    """An election may be under way. A standby that got more of the stream than the winner would need a full sync."""
-    return bool(core.leadership.recorded) and core.standing.phase is Phase.AWAITING_LEASE
+def _term(core: Core) -> int:
+    """Return the epoch since which this primary leads its shard, which is never 0. It orders the shard's writes."""
+    view, noted = core.view, core.view.in_sync.get(core.view.me.shard_id)
+    return core.leadership.term or max(view.elected_in(view.me.shard_id), 1 if noted is None else noted.since[0], 1)
 
 
 # The replica --------------------------------------------------------------------------------------------------------
@@ -114,14 +117,12 @@ def receive_slot_state(core: Core, state: SlotState | None) -> None:
     if state is None:
         return
     if me.is_replica and _applies(core, state):
-        if state.primary == me.primary:
-            take_slots(core, state.primary, state.epoch, state.slots)
+        if state.primary == me.primary and not core.view.is_replaced(core.view.my_shard_primary):
+            take_slots(core, state.primary, Claim(state.epoch, state.slots, sum(offer.slots for offer in state.offers)))
         _adopt(core, state, core.view.my_shard_primary.id)
         core.strays.inherit(state.strays)
-    elif me.slots and _is_of_shard(core, state) and state.primary in core.peers:
+    elif me.is_primary and _is_of_shard(core, state) and state.primary in core.peers:
         # The stream is applied until the promotion is on disk.
-        gained = state.slots & ~me.slots & core.view.nodes[state.primary].slots
-        core.set_view(core.view.assign(me.id, gained))
         _adopt(core, state, me.id)
         _succeed(core, state)
         if core.view.me.slots & ~me.slots:
@@ -135,7 +136,8 @@ def _is_of_shard(core: Core, state: SlotState) -> bool:
 def _applies(core: Core, state: SlotState) -> bool:
     """Whether a slot state is of this node's shard. The state of a former primary applies until the next one arrives,
     because this replica may be promoted before that."""
-    return _is_of_shard(core, state) and core.view.my_shard_primary.is_primary
+    primary = core.view.my_shard_primary
+    return _is_of_shard(core, state) and primary.is_primary and primary.shard_id == state.shard
 
 
 def _adopt(core: Core, state: SlotState, owner: NodeId) -> None:
@@ -146,7 +148,6 @@ def _adopt(core: Core, state: SlotState, owner: NodeId) -> None:
             heir = view.successor_of(view.nodes[node])
             if heir.is_primary and heir.id != owner:
                 view = view.assign(heir.id, gone)
-                core.losses.record(heir.id, gone)
     mine = view.nodes[owner].slots
     migrating = {slot: there for slot, there in state.migrating.items() if there in view.nodes and mine >> slot & 1}
     importing = {slot: there for slot, there in state.importing.items() if there in view.nodes and not mine >> slot & 1}
@@ -160,46 +161,40 @@ def slot_state_of_shard(core: Core) -> SlotState | None:
 
 
 def inherit_slots(core: Core) -> None:
-    """Apply the slot state to a replica that has just been promoted, before it claims anything."""
-    if core.view.me.slots and (state := slot_state_of_shard(core)) is not None:
+    """Give a replica that has just been promoted the slots of its shard, before it claims anything. Where its view is
+    not certain of a slot, the slot state decides."""
+    view, state = core.view, slot_state_of_shard(core)
+    slots = sum(node.slots for node in view.shard_mates)
+    unsure = view.unclaimed if state is None else reduce(or_, state.left.values(), view.uncertain)
+    core.set_view(view.assign(view.myself, slots).unassign(slots & unsure & ~bitmap_of(view.migrating)))
+    if state is not None:
         _succeed(core, state)
+    if not core.view.me.slots:
+        core.log("verbose", "Taking over a shard without slots")
 
 
 def _succeed(core: Core, state: SlotState) -> None:
-    """Continue the handovers of slots that the former primary had begun."""
+    """Apply the former primary's slot state, and continue the handovers of slots that it had begun.
+
+    A forced failover can promote a replica with an old state, so a certain claim in a later epoch beats the state. With
+    quorum durability the previous owner of a taken slot loses it whatever its epoch."""
     view = core.view
-    for holder in core.view.nodes.values():
-        if regained := _regained_from(core, state, holder):
-            view = view.assign(view.myself, regained)
-    for node, slots in state.taking.items():
-        if node in core.peers:
-            shards = (view.nodes[node].shard_id, state.shard)
-            held = sum(other.slots for other in view.nodes.values() if other.shard_id in shards)
-            view = view.take(slots & held, [node]) if slots & held else view
-    for node, slots in state.taken.items():
-        if node in core.peers and slots & view.me.slots:
-            view = view.take(slots & view.me.slots, [node])
-    mine = view.me.slots
-    core.set_view(view.but(importing={slot: there for slot, there in view.importing.items() if not mine >> slot & 1}))
+    later = sum(node.slots for node in view.nodes.values() if node.config_epoch > state.epoch) & ~view.uncertain
+    stated = reduce(or_, state.taking.values(), state.slots)
+    view = view.assign(view.myself, stated & ~later & ~bitmap_of(state.migrating))
+    for node, slots in (*state.taken.items(), *state.taking.items()):
+        if node in core.peers and (previous := view.successor_of(view.nodes[node])).id != view.myself:
+            core.log("verbose", f"Continuing the handover of slots from {node}")
+            taken = slots & (view.me.slots | (previous.slots if core.settings.quorum else 0))
+            view = view.take(taken, [previous.id]) if taken else view
+    importing = {slot: there for slot, there in view.importing.items() if not view.me.slots >> slot & 1}
+    core.set_view(view.but(importing=importing, offers=state.offers))
+    for owner in view.nodes.values():
+        if lost := owner.slots & state.slots & ~view.me.slots:
+            settle_losses(core, owner, lost)
+    core.strays.inherit(state.strays)
     core.succession.left = state.left
     inherit_offers(core, state.offers)
-
-
-def _regained_from(core: Core, state: SlotState, holder: Node) -> int:
-    """Return the slots that a node has in this view only because the former primary's last claim has not arrived. With
-    quorum durability the state is current, so a previous owner keeps no taken slot, whatever its epoch."""
-    nodes, slots = core.view.nodes, holder.slots & state.slots
-    if not slots or holder.id == core.view.myself:
-        return 0
-    slots &= ~bitmap_of(state.migrating)
-    taken = 0
-    for node, each in state.taken.items():
-        if node in nodes and holder.shard_id in (nodes[node].shard_id, state.shard):
-            taken |= each
-    if holder.config_epoch > state.epoch:
-        return slots & taken if core.settings.quorum else 0
-    is_ahead_of_bus = state.primary in nodes and nodes[state.primary].config_epoch < state.epoch
-    return slots if is_ahead_of_bus and holder.config_epoch < state.epoch else slots & taken
 
 
 # Headers ------------------------------------------------------------------------------------------------------------
@@ -221,7 +216,7 @@ def learn_moves(core: Core, sender: Node, header: Header) -> None:
         # A version before 0.5.0 sends no position, and will not replace the state.
         core.succession.state = state if header.position is not None else None
         # A slot that it has given away stays migrating here until the new owner claims it.
-        unclaimed = core.peers[sender.id].unclaimed
+        unclaimed = sender.slots & view.unclaimed
         migrating = {slot: there for slot, there in view.migrating.items() if unclaimed >> slot & 1}
         migrating |= {slot: there for slot, there in header.migrating if there in view.nodes}
         importing = {slot: there for slot, there in header.importing if there in view.nodes}

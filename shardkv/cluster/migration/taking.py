@@ -3,9 +3,8 @@
 A target decides to take slots when the source asks, and never goes back on that. It claims them once its replicas know
 of the decision (``succession.py``). If one of them is promoted first, it claims the slots itself.
 
-Without ``durability quorum`` no replica is sure to be the next primary. The target then waits for those that are
-connected, and only until the source asks for the outcome. That keeps a target that is cut off from taking slots of
-which its successor knows nothing.
+Without ``durability quorum`` the target waits for the replicas that are connected, and only until the source asks for
+the outcome. The others can then no longer be elected (``fencing.py``).
 """
 
 from __future__ import annotations
@@ -17,12 +16,13 @@ from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 
 from ..bus.messages import OfferOutcome, WithdrawOffer
+from ..confirmation import is_confirmed
 from ..nodes import BITMAP_BYTES, NodeId, unpack_bitmap
 from ..orders import AcceptSlots, TakeSlots
 from ..peers import Peer
 from ..phases import Phase
 from ..slot_claims import announce, announce_soon, bump_without_consensus
-from ..write_lease import leased_until
+from .fencing import raise_fence, state_of_successors
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -75,11 +75,8 @@ def _reason_to_refuse_writes(core: Core) -> str:
 
 
 def speaks_for_shard(core: Core) -> bool:
-    """Whether this node is a primary that no other node can have replaced."""
-    me, phase = core.view.me, core.standing.phase
-    if not me.slots:
-        return phase is Phase.IDLE and core.view.successor_of(me) is me
-    return phase is Phase.SERVING and core.now < leased_until(core)
+    """Whether this node is confirmed, has its in-sync set if it needs one, and is not stepping down."""
+    return core.standing.phase in (Phase.SERVING, Phase.IDLE) and is_confirmed(core)
 
 
 def take_without_offer(core: Core, slots: int, previous: Iterable[NodeId]) -> None:
@@ -114,8 +111,9 @@ def receive_withdrawal(core: Core, source: Peer, request: WithdrawOffer, link: i
         return
     if not speaks_for_shard(core) or core.succession.unsettled:
         return
-    if any(slots & each for each in core.succession.taking.values()):
-        complete_taking(core)
+    if core.succession.taking or not (slots & core.view.me.slots or state_of_successors(core) is core.succession.state):
+        raise_fence(core, core.data.offset)  # The source has given up, so this node waits for no replica any more.
+        return
     is_taken = not slots & ~core.view.me.slots
     if is_taken or not slots & ~core.view.nodes[source.id].slots:
         core.send(link, OfferOutcome(core.header, request.number, is_taken, between))

@@ -12,7 +12,7 @@ each shard in its nodes.conf.
    recorded it. To add a copy, the primary first starts waiting for it, and proposes it only once it has every
    acknowledged write. To remove a copy, it keeps waiting for it until the change takes effect. Which
    copies it adds and removes does not matter to the proof (``selection.py``).
-3. The leader comes from the set. The owner of the slots asks all nodes to accept it as the shard's leader. A node
+3. The leader comes from the set. The elected primary asks all nodes to accept it as the shard's leader. A node
    refuses a copy that is not in the latest set it knows; once it accepts, it rejects changes from earlier leaders.
 4. A restart creates a new copy. A node that restarts or replaces its data must be added to the set again, and offers
    itself only once its disk would restore it. If no copy of the set is left, the best of all their disks stands for
@@ -35,8 +35,8 @@ value is the in-sync set that the leader records afterwards. What must survive a
 than a value: every member of the newest set has every acknowledged write. So a leader need not learn the previous set,
 but must have been in it.
 
-Slot ownership is decided separately, by the usual election (``election.py``), in which only in-sync copies get votes.
-An owner that may not lead serves neither clients nor replicas, and asks an eligible copy to take over.
+The primary is chosen separately, by the usual election (``election.py``), in which only in-sync copies get votes.
+A primary that may not lead serves neither clients nor replicas, and asks an eligible copy to take over.
 """
 
 from __future__ import annotations
@@ -46,6 +46,7 @@ from typing import TYPE_CHECKING
 from ..bus.messages import SyncAck, SyncRequest
 from ..bus.validation import valid_id
 from ..busy import is_busy
+from ..leaders import has_successor
 from ..promises import LEASE_MAX
 from .in_sync import Copy, InSync
 from .state import Standbys
@@ -110,7 +111,7 @@ def receive_sync_request(core: Core, leader: Peer, request: SyncRequest, link: i
     shard = request.header.shard_id
     if request.known is not None and valid_id(shard):
         learn(core, shard, request.known)
-    agreed = _sound(request) and _note(core, shard, leader.id, request)
+    agreed = _sound(request) and not has_successor(core, request.header) and _note(core, shard, leader.id, request)
     if agreed and request.number and leader.id == core.view.me.primary:
         core.standbys = Standbys(request.standby, core.now + request.lease)
     _answer(core, link, request, agreed=agreed)
@@ -166,7 +167,7 @@ def _note(core: Core, shard: str, leader: NodeId, request: SyncRequest) -> bool:
         if ballot < noted.ballot or since < noted.since or core.promises.reason_to_refuse(shard, leader, core.now):
             return False
         core.set_view(core.view.noting(shard, InSync(*ballot, request.copies, since)))
-        core.back(shard, leader, request.header.config_epoch, request.lease)
+        core.back(shard, leader, request.lease)
         return True
     reason = _refusal(core, shard, noted, leader, request)
     if reason:

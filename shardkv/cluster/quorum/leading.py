@@ -47,16 +47,8 @@ def _resign(core: Core, since: float) -> None:
 
 
 def leads(core: Core) -> bool:
-    """Whether replicas may sync from this node. That is the case if it leads its shard, or if the shard needs no
-    leader.
-
-    A primary that has lost its slots must not overwrite better copies before they learn of their new primary.
-    """
-    me = core.view.me
-    if not core.settings.quorum or core.leadership.term or me.is_replica:
-        return True
-    noted = core.view.in_sync.get(me.shard_id)
-    return not me.owns_slots and (noted is None or not noted.copies)
+    """Whether replicas may sync from this node. With quorum durability, a primary needs the consent of most nodes."""
+    return not (core.settings.quorum and core.needs_lease) or bool(core.leadership.term)
 
 
 def take_over(core: Core) -> None:
@@ -72,7 +64,7 @@ def lead_shard(core: Core) -> None:
     if view.me.is_replica and core.data.linked:
         lead.followed_term = core.position.term
     noted = view.in_sync.get(view.me.shard_id) if view.in_sync else None
-    if not view.me.owns_slots or not (quorum or (noted is not None and noted.copies)):
+    if not core.needs_lease or not (quorum or (noted is not None and noted.copies)):
         _retire(core)
         return
     lead.since = lead.since or core.now
@@ -97,7 +89,7 @@ def _sponsored(core: Core) -> Copy | None:
 
 
 def _retire(core: Core) -> None:
-    """Stop leading, because another node owns the slots or because quorum durability is off. In the first case this
+    """Stop leading, because another node is the primary or because quorum durability is off. In the first case this
     node discards its held replies, so the next leader need not wait for the lease to expire."""
     lead = core.leadership
     if lead.term and lead.recorded and core.view.me.is_replica:
@@ -115,7 +107,7 @@ def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
     sender.answered_request = max(sender.answered_request, ack.sent)
     if ack.known is not None:
         learn(core, core.view.me.shard_id, ack.known)
-    elif ack.agreed and core.view.me.owns_slots and ack.term == (lead.term or lead.claim):
+    elif ack.agreed and core.needs_lease and ack.term == (lead.term or lead.claim):
         count_answer(core, sender.id, ack)
     if not ack.term:
         core.comparison.record_copy(sender.id, ack.copy_id, ack.sent)
@@ -174,7 +166,7 @@ def _hears_voters(core: Core) -> bool:
 
 def _become_leader(core: Core) -> None:
     lead = core.leadership
-    assert core.view.me.owns_slots
+    assert core.needs_lease
     lead.term, lead.claim, lead.ask_at, lead.waiting_since = lead.claim, 0, 0.0, core.now
     forget_answers(core)
     core.log("notice", f"This node leads its shard as of epoch {lead.term}.")

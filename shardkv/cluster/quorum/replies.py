@@ -62,13 +62,13 @@ def _may_renew_late(core: Core) -> bool:
     if core.standing.phase in (Phase.FOLLOWING, Phase.CAMPAIGNING):
         return False  # Even if it has just been elected, it has no lease to renew.
     is_shown = core.view.voter_list.ids or all(peer.announced.is_since_0_8 for peer in core.peers.values())
-    return core.view.me.owns_slots and bool(is_shown)
+    return core.needs_lease and bool(is_shown)
 
 
 def await_copies(core: Core) -> None:
     """Tell the engine what replies must wait for, or why it must refuse. Called after every event."""
     replies, last = core.replies, core.replies.order
-    if core.settings.quorum and core.view.me.owns_slots:
+    if core.settings.quorum and core.needs_lease:
         is_new_term = replies.term != core.leadership.term
         if is_new_term:
             _begin_term(core)
@@ -76,7 +76,7 @@ def await_copies(core: Core) -> None:
     elif replies.term is not None:
         replies.term, replies.lacking_since, replies.due = None, inf, inf
         waited = last.copies != () or last.until < inf
-        _send(core, AwaitCopies((), last.serial, inf, abandon=waited and not core.view.me.owns_slots))
+        _send(core, AwaitCopies((), last.serial, inf, abandon=waited and not core.needs_lease))
     elif replies.asking_until or replies.due < inf or last.renewing or last.lacks_lease or core.view.state != "ok":
         _send(core, _decide_without_quorum(core, last))
 
@@ -86,10 +86,10 @@ def _decide_without_quorum(core: Core, last: AwaitCopies) -> AwaitCopies:
     view, replies = core.view, core.replies
     until = leased_until(core) if replies.asking_until else inf
     replies.due = until if core.now < until < replies.asking_until else inf
-    if view.me.owns_slots and view.state == "ok" and until <= core.now < replies.asking_until:
+    if core.needs_lease and view.state == "ok" and until <= core.now < replies.asking_until:
         return AwaitCopies((), last.serial, until, gathering=True, renewing=True, rests_on_disk=False)
-    is_backed = view.me.owns_slots and core.health.backed and core.now < until
-    lacks_lease = view.me.owns_slots and not is_backed and bool(view.shard_mates)
+    is_backed = core.needs_lease and core.health.backed and core.now < until
+    lacks_lease = core.needs_lease and not is_backed and bool(view.shard_mates)
     abandon = last.renewing and not is_backed
     return AwaitCopies((), last.serial, inf, abandon=abandon, lacks_lease=lacks_lease, rests_on_disk=False)
 

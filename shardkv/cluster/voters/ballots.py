@@ -2,6 +2,10 @@
 
 A voter has one vote for each shard in an epoch, so the failovers of different shards do not compete. A change of voters
 concerns all shards, and so uses up all votes of its epoch and of the earlier ones.
+
+A candidate may win, and be cut off before anyone hears of it. If the former primary simply went on, the winner would
+replace it on its return, and undo all writes since. So a vote stays *open* until the voter knows a leader of that epoch
+or a later one. Meanwhile the voter backs no primary of that shard, and the former one has to be elected again.
 """
 
 from __future__ import annotations
@@ -40,8 +44,18 @@ def _is_older(theirs: VoterList, mine: VoterList) -> bool:
     return theirs < mine
 
 
-def cast_vote(core: Core, candidate: NodeId, epoch: int, shard: str = "") -> None:
-    """Record a vote. The greatest epoch of any vote is on disk before any message that follows."""
+def cast_vote(core: Core, candidate: NodeId, epoch: int, shard: str = "", until: float = 0.0) -> None:
+    """Record a vote, whose epoch is on disk before any message that follows. A manual failover runs ``until`` then."""
     if epoch > core.view.last_vote_epoch:
         core.set_view(core.view.but(last_vote_epoch=epoch))
-    core.election.record_vote(shard, epoch, candidate)
+    if shard and epoch > core.view.open_votes.get(shard, 0):
+        core.set_view(core.view.but(open_votes={**core.view.open_votes, shard: epoch}))
+    core.election.record_vote(shard, epoch, candidate, until)
+
+
+def open_vote(core: Core, shard: str) -> int:
+    """Return the epoch of this node's open vote in a shard, or 0. A manual failover that is still running does not
+    count, because its primary serves reads until the end."""
+    epoch = core.view.open_votes.get(shard, 0)
+    is_over = epoch and core.now >= core.election.running_until.get(shard, 0.0)
+    return epoch if is_over and not core.has_older_electors(shard) else 0

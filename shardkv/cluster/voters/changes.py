@@ -46,7 +46,7 @@ _PATIENCE = 5.0
 def adopt_list(core: Core, voters: VoterList) -> None:
     """Use this voter list from now on. A lease that was granted under the former list lasts until it runs out or is
     given up."""
-    if core.view.me.owns_slots:
+    if core.needs_lease:
         core.leases.limit(min(leased_until(core), core.now + core.settings.node_timeout))
     if voters.ids != core.view.voter_list.ids:
         core.log("notice", f"Voters as of epoch {voters.epoch}: {', '.join(voters.ids)}")
@@ -230,10 +230,10 @@ def _vote(core: Core, proposer: NodeId, epoch: int, theirs: VoterList) -> bool:
 
 def _has_switched(core: Core) -> bool:
     """Whether this node has no lease that rests on an earlier list. It gives one up once the present voters back it."""
-    if core.view.me.owns_slots and core.now < backed_until(core):
+    if core.needs_lease and core.now < backed_until(core):
         core.leases.limit(-inf)
         core.health.assess_at(core.now)
-    return not core.view.me.owns_slots or core.now >= core.leases.granted_until
+    return not core.needs_lease or core.now >= core.leases.granted_until
 
 
 def abandon_change(core: Core) -> None:

@@ -8,7 +8,8 @@ ends before the primary's lease. A voter keeps these rules:
    when the node that held it has stepped down. So two nodes never accept writes for a slot, however they were promoted.
 2. Before it answers, it writes to disk which node it backs. After a restart it assumes that this node's lease has just
    been renewed.
-3. It refuses a node whose epoch is below that of the node it last backed, so a replaced primary never serves again.
+3. It backs only the shard's leader (``leaders.py``), and not if it has voted in a later election (``ballots.py``). So a
+   replaced primary never serves again.
 4. It does not vote in an automatic failover against a primary that it backs (``election.py``). Nor does it back a
    primary while its vote against that primary still counts. So a primary stops accepting writes before its replica
    stops receiving them.
@@ -18,12 +19,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ..bus.messages import LeaseGrant, LeaseRequest
-from ..migration.losses import prepare_to_serve
+from ..bus.messages import LeaseGrant, LeaseRequest, Pong
 from ..nodes import Node, NodeId
 from ..promises import LEASE_MAX
 from ..retries import RENEWAL, is_backlogged, next_attempt, on_beat
 from ..stalls import is_short_of_cpu
+from .ballots import open_vote
 from .records import Holder
 
 if TYPE_CHECKING:
@@ -41,7 +42,7 @@ _NEVER = float("inf")
 def renew_lease(core: Core) -> None:
     """Ask the voters for a lease if that is due. Called after every event."""
     leases, view = core.leases, core.view
-    if not view.voter_list.ids or not view.me.owns_slots or core.comparison.pending:
+    if not view.voter_list.ids or not core.needs_lease or core.comparison.pending:
         leases.since = leases.due = _NEVER
         leases.held.clear()
         return
@@ -49,8 +50,6 @@ def renew_lease(core: Core) -> None:
         leases.since = leases.due = core.now
     if core.now < leases.due:
         return
-    if core.losses.split:
-        prepare_to_serve(core)  # its former shard's lease is another node's
     leases.asked_at = core.now
     _back_myself(core)
     request = LeaseRequest(core.header, core.now, core.settings.node_timeout)
@@ -87,7 +86,7 @@ def end_of_lease(core: Core, asked_at: float) -> float:
 
 def _back_myself(core: Core) -> None:
     me = core.view.me
-    if core.view.votes(me) and _grant(core, me, me.config_epoch, core.settings.node_timeout):
+    if core.view.votes(me) and _grant(core, me, core.settings.node_timeout):
         core.leases.held[me.id] = end_of_lease(core, core.now)
         _check_health(core)
 
@@ -130,27 +129,26 @@ def receive_lease_request(core: Core, primary: Peer, request: LeaseRequest, link
     node = core.view.nodes[primary.id]
     if not 0 < request.seconds <= LEASE_MAX or _voted_against(core, primary):
         return
-    if _grant(core, node, request.header.config_epoch, request.seconds):
+    if node.shard_id == request.header.shard_id and _grant(core, node, request.seconds):
         core.send(link, LeaseGrant(core.header, request.sent, request.seconds))
+    elif epoch := open_vote(core, node.shard_id):
+        core.send_to(node.id, Pong(core.header, open_vote=epoch))
 
 
 def _voted_against(core: Core, primary: Peer) -> bool:
     return core.now < primary.vote.opposed_until
 
 
-def _grant(core: Core, primary: Node, epoch: int, seconds: float) -> bool:
-    """Record a lease for this node, unless another one is backed or has replaced it."""
+def _grant(core: Core, primary: Node, seconds: float) -> bool:
+    """Record a lease for this node, unless another one is backed or may have replaced it."""
     shard = primary.shard_id
-    holder = core.view.holders.get(shard)
-    if not primary.owns_slots or core.promises.reason_to_refuse(shard, primary.id, core.now):
+    if _is_outdated(core, primary) or core.promises.reason_to_refuse(shard, primary.id, core.now):
         return False
-    if holder is not None and holder.node != primary.id and _is_outdated(holder, epoch):
-        return False
-    if holder is None or holder.node != primary.id or holder.epoch < epoch:
-        core.set_view(core.view.but(holders={**core.view.holders, shard: Holder(primary.id, epoch)}))
-    core.back(shard, primary.id, epoch, seconds)
+    if (holder := Holder(primary.id, core.view.elected_in(shard))) != core.view.holders.get(shard):
+        core.set_view(core.view.but(holders={**core.view.holders, shard: holder}))
+    core.back(shard, primary.id, seconds)
     return True
 
 
-def _is_outdated(holder: Holder, epoch: int) -> bool:
-    return epoch <= holder.epoch
+def _is_outdated(core: Core, primary: Node) -> bool:
+    return primary.is_replica or core.view.is_replaced(primary) or bool(open_vote(core, primary.shard_id))

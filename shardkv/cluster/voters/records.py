@@ -26,7 +26,7 @@ NO_LIST: Final = VoterList()
 
 
 class Holder(NamedTuple):
-    """The last primary of a shard to which this node has granted a lease, and its config epoch then."""
+    """The last primary of a shard to which this node has granted a lease, and the epoch of its election."""
 
     node: NodeId
     epoch: int

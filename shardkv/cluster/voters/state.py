@@ -12,7 +12,7 @@ from .records import NO_LIST, VoterList
 class Leases:
     """The write lease that this node holds as a primary. Its rules are in ``leases.py``."""
 
-    owned_slots: bool = False
+    was_needed: bool = False
     granted_until: float = float("-inf")
     """The end of a lease that does not rest on answers from the present voters. A node has such a lease after its
     promotion, or from an earlier voter list."""
@@ -24,15 +24,15 @@ class Leases:
     asked_at: float = float("-inf")
     due: float = float("inf")
 
-    def note_role(self, owns_slots: bool, until: float) -> None:
-        """A node that has just become the owner of slots has a lease until that time, without any answer."""
-        if owns_slots and not self.owned_slots:
+    def note_role(self, needs_lease: bool, until: float) -> None:
+        """A node that has just begun to need a lease has one until that time, without any answer."""
+        if needs_lease and not self.was_needed:
             self.granted_until = until
-        self.owned_slots = owns_slots
+        self.was_needed = needs_lease
 
     def grant(self, until: float) -> None:
         """This primary has a lease until that time, without any answer."""
-        self.owned_slots, self.granted_until = True, until
+        self.was_needed, self.granted_until = True, until
 
     def limit(self, until: float) -> None:
         """Let the lease that needs no answers end at that time."""

@@ -84,6 +84,8 @@ class Synchronizing:
         if replica.tail_only and (missing is None or not self._downstream.history.known):
             raise ReplyError("NOMASTERLINK This node does not have the rest of that stream")
         if missing is None:
+            if cluster is not None and replica.follows and (reason := cluster.why_unconfirmed):
+                raise ReplyError(f"NOMASTERLINK This node may not replace a replica's data now: {reason}")
             if replication_id not in (None, "?"):
                 self.refused += 1
                 self._world.log("notice", f"Partial resynchronization not accepted: {replication_id}:{offset}")

@@ -19,7 +19,7 @@ PORTION = 1000
 SLOTS_TOGETHER = 64
 #: Seconds between two calls of ``changed``, whose cost grows with the number of slots that are left.
 REPORT_SECONDS = 0.5
-#: The polling interval while the node may not write: during a pause, or until its promotion is on disk.
+#: The polling interval while the node may not write: during a pause, or until it is promoted and confirmed.
 PAUSED_SECONDS = 0.01
 
 
@@ -84,10 +84,14 @@ class SlotDeleter:
                 await self._empty_some()
 
     async def _empty_some(self) -> None:
-        databases, readiness = self._engine.keys.databases, self._engine.readiness
+        databases, readiness, cluster = (
+            self._engine.keys.databases,
+            self._engine.readiness,
+            self._engine.sharding.cluster,
+        )
         slots, done, until = list(self.slots), 0, trio.current_time() + REPORT_SECONDS
         while done < len(slots) and trio.current_time() < until:
-            if readiness.pausing.until is not None or readiness.is_replica:
+            if readiness.pausing.until is not None or readiness.is_replica or (cluster and cluster.why_unconfirmed):
                 await trio.sleep(PAUSED_SECONDS)
                 continue
             some = [slot for slot in slots[done : done + SLOTS_TOGETHER] if slot in self.slots]

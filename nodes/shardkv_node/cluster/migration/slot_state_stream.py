@@ -18,6 +18,7 @@ class SlotStateStream:
         self._last: SlotState | None = None
         self._replicated: SlotState | None = None
         self._offset = 0  #: of the end of that state in the stream
+        self.replicated_offset = 0  #: the same for ``replicated``
 
     def write(self) -> None:
         """Propagate the machine's state if it is new, once the node has its data and no longer replicates."""
@@ -40,7 +41,7 @@ class SlotStateStream:
     def replicated(self) -> SlotState | None:
         """See ``Progress.replicated``."""
         if self._replicated is not self._last and self._is_acknowledged():
-            self._replicated = self._last
+            self._replicated, self.replicated_offset = self._last, self._offset
         return self._replicated
 
     def _is_acknowledged(self) -> bool:

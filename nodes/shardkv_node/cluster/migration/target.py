@@ -48,6 +48,8 @@ class Imports:
             raise ReplyError("ERR one of these slots is in importing state here: its keys are being moved one by one")
         if slots & self._node.machine.taking:
             raise ReplyError("ERR these slots are already being migrated")
+        if (reason := self._node.why_unconfirmed) and any(map(self._engine.keys.databases.holds, slots_of(slots))):
+            raise ReplyError(f"TRYAGAIN this node has old keys of these slots, and may not delete them yet: {reason}")
         for former in [former for former in self._receiving if former.slots & slots]:
             self._clear_away(former, "The source restarted the migration")
         self._node.hidden.finish_dropping(slots_of(slots))

@@ -1,0 +1,237 @@
+"""Who leads a shard, and what a primary may do that has been replaced or is not confirmed (``leaders.py``)."""
+
+from __future__ import annotations
+
+import pytest
+
+from shardkv.cluster import nodesconf
+from shardkv.cluster.nodes import Leader
+from shardkv.cluster.orders import BumpEpoch, Failover, GiveSlots, Replicate
+from shardkv.resp.replies import OK
+from tests.sim.conftest import NODE_TIMEOUT
+from tests.sim.migrating_world import MigratingWorld
+from tests.sim.operating import doubt, offer
+from tests.sim.voter_world import give_voters, one_shard
+
+SLOT, SECOND, THIRD = 7, 6000, 12000  #: slots of n0, n1 and n2
+
+
+def cluster_with_empty_shard(seed, *, voters=True, **settings):
+    """n0, n1 and n2 have slots, and the replicas n3, n4 and n5. n6 has no slots, and the replica n7."""
+    world = MigratingWorld(8, seed, node_timeout=NODE_TIMEOUT, migration_barrier=9, **settings)
+    world.form_shards(3, 1)
+    assert world.order("n7", Replicate(world.id("n6"), empty=True)) == OK
+    if voters:
+        give_voters(world, "n2", "n4", "n5")
+    world.wait(3)
+    write(world, SLOT, 1)
+    return world
+
+
+@pytest.fixture(params=["quorum voters", "quorum", "voters", "neither"])
+def world(request, seed):
+    return cluster_with_empty_shard(seed, voters="voters" in request.param, quorum="quorum" in request.param)
+
+
+def isolate(world, *names):
+    world.partition(names, [other for other in world.hosts if other not in names])
+
+
+def served_by(world, slot, name):
+    world.until(lambda: world.serving(slot) == [name], 20, f"{name} serves slot {slot}", 0.01)
+
+
+def write(world, slot, value):
+    world.until(lambda: world.serving(slot), 20, "the slot is served")
+    world.ask(world.serving(slot)[0], slot, value)
+    world.wait(0.3)
+
+
+def move(world, slot, source, target):
+    world.start(world.move_atomically(slot, source, target))
+    served_by(world, slot, target)
+
+
+def follows(world, name, primary):
+    world.until(lambda: world.view(name).me.primary == world.id(primary), 20, f"{name} follows {primary}")
+
+
+def test_no_config_epoch_deposes_a_successor(world):
+    isolate(world, "n0")
+    served_by(world, SLOT, "n3")
+    write(world, SLOT, 2)
+    core = world.machine("n0")._core
+    core.set_view(core.view.in_epoch(1000))
+    assert world.order("n0", BumpEpoch()) == "BUMPED 1001"
+    world.heal()
+    follows(world, "n0", "n3")
+    world.until(world.agreed, 20, "all nodes agree")
+    assert world.final(SLOT) == [1, 2]
+
+
+def test_a_replaced_target_raises_no_epoch_for_its_old_mark(seed):
+    world = cluster_with_empty_shard(seed)
+    world.deaf = {("n0", "n1")}
+    move(world, SLOT, "n0", "n1")
+    world.crash("n1")
+    served_by(world, SLOT, "n4")
+    world.order("n0", BumpEpoch())
+    world.deaf, before = set(), world.hosts["n1"].disk
+    assert before.taken
+    world.partition(["n1"], list(world.hosts)[2:])
+    world.restart("n1")
+    world.hosts["n1"].logs.clear()
+    follows(world, "n1", "n4")
+    assert not any("configEpoch" in line for line in world.hosts["n1"].logs)
+
+
+def test_a_shard_without_slots_gets_a_successor_who_ends_the_doubt(world):
+    doubt(world, offer(world, 1 << SLOT, "n0", "n6"), "n0")
+    world.crash("n6")
+    assert world.until(lambda: world.serving(SLOT), 20, "the doubt ends") < 2 * NODE_TIMEOUT
+    world.restart("n6")
+    follows(world, "n6", "n7")
+
+
+def test_a_primary_rejoins_its_shard_although_all_its_slots_are_elsewhere(world):
+    move(world, SLOT, "n0", "n6")
+    world.wait(2)
+    world.crash("n6")
+    served_by(world, SLOT, "n7")
+    world.wait(NODE_TIMEOUT)
+    move(world, SECOND, "n1", "n7")
+    move(world, SLOT, "n7", "n2")
+    world.partition(["n6"], ["n7"])
+    world.restart("n6")
+    follows(world, "n6", "n7")
+
+
+def test_the_offset_of_another_shard_wins_no_election(seed):
+    world = cluster_with_empty_shard(seed, quorum=False, validity_factor=0)
+    for value in range(20):
+        write(world, SECOND, value)
+    world.partition(["n4"], ["n0"])
+    assert world.order("n4", Replicate(world.id("n0"), empty=True)) == OK
+    world.wait(1.5)
+    assert world.machine("n3").offset_of(world.id("n4")) == 0
+    world.crash("n0")
+    served_by(world, SLOT, "n3")
+
+
+def test_a_replica_keeps_its_data_until_its_primary_is_confirmed(seed):
+    world = cluster_with_empty_shard(seed, quorum=False, no_failover=True)
+    isolate(world, "n1", "n3")
+    world.wait(NODE_TIMEOUT)
+    assert world.order("n3", Replicate(world.id("n1"), empty=True)) == OK
+    world.wait(3)
+    assert world.values("n3", SLOT) == (1,)
+    world.heal()
+    world.until(lambda: not world.values("n3", SLOT), 20, "the full sync follows")
+
+
+@pytest.mark.parametrize("voters", [True, False])
+def test_a_winner_of_whom_nobody_has_heard_undoes_no_later_write(seed, voters):
+    world = cluster_with_empty_shard(seed, voters=voters, quorum=False)
+    world.drops = lambda sender, _, message: sender == "n3" and message.header.primary is None
+    isolate(world, "n0")
+    world.until(lambda: world.view("n3").me.is_primary, 20, "the replica wins")
+    world.heal()
+    isolate(world, "n3")
+    served_by(world, SLOT, "n0")
+    write(world, SLOT, 2)
+    world.heal()
+    follows(world, "n3", "n0")
+    assert world.final(SLOT) == [1, 2]
+
+
+@pytest.mark.parametrize("voters", [True, False])
+def test_a_replica_that_has_missed_a_handover_takes_over_only_by_force(seed, voters):
+    world = cluster_with_empty_shard(seed, voters=voters, quorum=False, validity_factor=0)
+    world.partition(["n1"], ["n4"])
+    move(world, SLOT, "n0", "n1")
+    world.crash("n1")
+    world.wait(4 * NODE_TIMEOUT)
+    assert world.view("n4").me.is_replica
+    assert any("has missed a handover" in line for line in world.hosts["n2"].logs)
+    assert world.order("n4", Failover(force=True)) == OK
+    served_by(world, SLOT, "n4")
+
+
+def test_no_slot_moves_between_two_primaries_that_are_cut_off_together(seed):
+    world = cluster_with_empty_shard(seed, quorum=False)
+    isolate(world, "n0", "n1")
+    world.start(world.move_atomically(SLOT, "n0", "n1"))
+    world.wait(NODE_TIMEOUT)
+    assert not world.view("n1").me.slots >> SLOT & 1
+    served_by(world, SLOT, "n3")
+
+
+def test_a_slot_is_not_released_before_the_sources_replica_knows_that_it_has_left(world):
+    take = doubt(world, made := offer(world, 1 << SLOT, "n0", "n1"), "n0")
+    world.stores["n3"].distance = 0.5
+    world.deaf = {("n1", "n0")}
+    assert world.order("n1", take) == OK
+    world.until(lambda: world.view("n1").taken, 1, "the target has the slot", 0.01)
+    world.machine("n0")._core.set_view(world.view("n0").in_epoch(world.view("n1").current_epoch))
+    world.order("n0", GiveSlots(made))
+    world.wait(0.05)
+    assert world.view("n1").taken
+    world.heal()
+    world.until(lambda: not world.view("n1").taken, 5, "the slot is released")
+
+
+def test_a_slot_in_doubt_is_not_served_while_another_slot_waits_for_the_disk(seed):
+    world = cluster_with_empty_shard(seed)
+    leaving = offer(world, 1 << SLOT, "n0", "n1")
+    take = doubt(world, offer(world, 1 << THIRD, "n2", "n0"), "n2")
+    world.hosts["n0"].disk_seconds = 1.0
+    assert world.order("n0", take) == OK
+    world.until(lambda: world.view("n0").me.slots >> THIRD & 1, 1, "n0 takes the other slot", 0.01)
+    doubt(world, leaving, "n0")
+    assert (world.serving(SLOT), world.serving(THIRD)) == ([], [])
+    served_by(world, THIRD, "n0")
+
+
+def test_of_two_manual_failovers_at_once_only_one_is_served(seed):
+    for number in range(30):
+        world = one_shard(seed + number)
+        for host in world.hosts.values():
+            host.disk_seconds = 0.004
+        world.order("n1", Failover())
+        world.wait(number / 10_000)
+        world.order("n2", Failover())
+        world.wait(0.2)
+        assert sum("election won" in line for host in world.hosts.values() for line in host.logs) <= 1
+        world.until(world.writer, 10, "one node serves")
+
+
+def test_the_nodes_conf_of_an_earlier_version_names_the_owners_as_leaders(pairs):
+    pairs.crash("n0")
+    pairs.until(lambda: pairs.view("n1").holder(0) == pairs.id("n3"), 10, "n3 takes over")
+    pairs.wait(1)
+    pairs.crash(*pairs.up())
+    for host in pairs.hosts.values():
+        host.disk = host.disk.but(leaders={})
+    pairs.restart(*pairs.hosts)
+    follows(pairs, "n0", "n3")
+    winner = pairs.view("n3").me
+    assert pairs.view("n1").leaders[winner.shard_id] == Leader(winner.config_epoch, winner.id)
+
+
+@pytest.mark.parametrize("var", ["leader:abc 1", f"leader:{'a' * 40} 1", "openVote 1", "uncertainSlots:9-1 1"])
+def test_a_damaged_var_is_refused(strangers, var):
+    with pytest.raises(nodesconf.NodesConfFault, match=r"line 2: (invalid var|not a range)"):
+        nodesconf.load(f"{nodesconf.dump(strangers.view('n0')).rstrip()} {var}\n")
+
+
+def test_a_source_gives_nothing_to_a_leader_whose_successor_may_not_know_of_the_slot(seed, monkeypatch):
+    """The target's stream breaks as it decides to take the slot, so the shard passes from one node to the other."""
+    world = cluster_with_empty_shard(seed, min_replicas=1)
+    take, replicate = doubt(world, offer(world, 1 << SLOT, "n0", "n1"), "n0"), world._replicate
+    assert world.order("n1", take) == OK
+    with monkeypatch.context() as patch:
+        patch.setattr(world, "_replicate", lambda host, to: replicate(host, None if host.name in ("n1", "n4") else to))
+        for name, primary in ("n1", "n4"), ("n4", "n1"), ("n1", "n4"):
+            follows(world, name, primary)
+    served_by(world, SLOT, "n0")
+    assert world.final(SLOT) == [1]
