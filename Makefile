@@ -167,6 +167,10 @@ model: setup ## check the rules of quorum, leases and the handover of slots exha
 outages: setup ## every fault of one host in each story of a simulated cluster (minutes)
 	$(BIN)/python -m tests.sim.outages $(ARGS)
 
+.PHONY: lives
+lives: setup ## long random lives of a simulated cluster, with new seeds; ARGS="--minutes 60" (default: ten)
+	$(BIN)/python -m tests.sim.lives $(ARGS)
+
 .PHONY: compat
 compat: servers ## compare with recorded replies and the real redis-server
 	$(PYTEST) -m "not long" tests/compat $(ARGS)

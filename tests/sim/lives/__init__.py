@@ -1,0 +1,1 @@
+"""Long random lives of a simulated cluster (``make lives``)."""

@@ -1,0 +1,61 @@
+"""``python -m tests.sim.lives``: run lives with consecutive seeds, and count the rare branches that they reach."""
+
+from __future__ import annotations
+
+import gc
+import secrets
+import sys
+import time
+import traceback
+from collections import Counter
+from itertools import count
+
+import click
+
+from tests.sim.lives.branches import BRANCHES
+from tests.sim.lives.life import Life
+from tests.sim.voter_world import Violation
+
+REPLAYED_STEPS = 25
+
+
+def run(seed, *, with_logs):
+    """Return the branches that a life has reached, and whether it has failed."""
+    life, failure = Life(seed), ""
+    try:
+        life.live()
+    except Violation as violation:
+        failure = str(violation)
+    except Exception:
+        failure = traceback.format_exc(limit=-4)
+    if failure or with_logs:
+        story = life.world.story(with_logs=with_logs)
+        print(life.world.shape, *(story if with_logs else story[-REPLAYED_STEPS:]), sep="\n")
+    if failure:
+        print(f"FAILED {seed} at {life.world.now - life.world.began:.2f} s: {failure}")
+        print(f'To replay it: make lives ARGS="--seed {seed} --replay"\n', flush=True)
+    return life.world.reached, bool(failure)
+
+
+@click.command(help=__doc__)
+@click.option("--seed", type=int, default=lambda: secrets.randbelow(10**9), help="The first seed; by default random.")
+@click.option("--minutes", type=float, default=10.0, show_default=True)
+@click.option("--replay", is_flag=True, help="Run only one life, and print all that its nodes log.")
+def main(seed, minutes, replay):
+    if replay:
+        sys.exit(run(seed, with_logs=True)[1])
+    gc.set_threshold(100_000)
+    end, reached, failures = time.monotonic() + 60 * minutes, Counter(), 0
+    for last in count(seed):
+        branches, has_failed = run(last, with_logs=False)
+        reached, failures = reached + branches, failures + has_failed
+        if time.monotonic() >= end:
+            break
+    for branch in BRANCHES:
+        print(f"{reached[branch] or 'NEVER':>8}  {branch}")
+    print(f"{last + 1 - seed} lives (seeds {seed} to {last}) in {time.process_time():.0f} s of CPU: {failures} failed")
+    sys.exit(bool(failures))
+
+
+if __name__ == "__main__":
+    main()

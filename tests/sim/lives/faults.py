@@ -1,0 +1,87 @@
+"""Faults that overlap. Each ends at its own time, at once or much later."""
+
+from __future__ import annotations
+
+from itertools import count, product
+
+KINDS = ("crash", "crash", "crash", "freeze", "cut", "cut", "mute", "deaf", "fray", "slow disk", "no stream")
+
+
+class Faults:
+    """``places`` has the host of each member of the cluster."""
+
+    def __init__(self, world, dice, places):
+        self.world, self.dice, self.places = world, dice, places
+        self._cuts = {}  #: by fault, the senders and receivers between which nothing passes
+        self._crashed = {}  #: by node, its fault
+        self._numbers = count()
+
+    def strike(self, near=None):
+        """Strike a node, its host, or a few nodes. ``near`` is one of them."""
+        dice, names = self.dice, list(self.places)
+        first = near if near in names else dice.choice(names)
+        host = [name for name in names if self.places[name] == self.places[first]]
+        victims = dice.choice([host, host, [first], [first], sorted({first, *dice.sample(names, 2)})])
+        timeouts = dice.choice([0.02, 0.3, 1, 1, 2, 2, 4, 8]) * dice.uniform(1, 1.5)
+        self._begin(dice.choice(KINDS), victims, timeouts * self.world.shape.node_timeout)
+
+    def ambush(self):
+        """Strike just as a node takes slots, gives them away, or changes its role."""
+
+        def on_milestone(name):
+            if self.dice.random() < 0.4:
+                self.world.on_milestone = lambda name: None
+                self.world.after(self.dice.choice([0, 0.004, 0.008, 0.05]) * self.dice.uniform(1, 2), self.strike, name)
+
+        self.world.on_milestone = on_milestone
+
+    def restart_everything(self):
+        self._begin("crash", list(self.places), self.dice.uniform(0.1, 2))
+
+    def _begin(self, kind, victims, seconds):
+        world, number = self.world, next(self._numbers)
+        world.note(f"{kind} {' '.join(victims)} for {seconds:.2f} s")
+        rest = [name for name in world.hosts if name not in victims]
+        if kind == "fray":  # Only some of the other nodes are out of reach.
+            rest = self.dice.sample(rest, len(rest) * 2 // 3)
+            world.note(f"from {' '.join(rest)}")
+        for name in victims:
+            if kind == "crash" and name in world.up():
+                world.crash(name)
+                self._crashed[name] = number
+                world.after(seconds + self.dice.random() * 0.3, self._start, name, number)
+            elif kind == "freeze":
+                world.freeze(name, seconds)
+            elif kind == "no stream":
+                world.no_stream_until[name] = world.now + seconds
+            elif kind == "slow disk":
+                world.hosts[name].disk_seconds = min(seconds / 4, 1.5)
+                world.after(seconds, setattr, world.hosts[name], "disk_seconds", 0.004)
+        for other in rest:  # A partition does not end towards all nodes at once.
+            outgoing = product(victims, [other]) if kind in ("cut", "fray", "mute") else ()
+            incoming = product([other], victims) if kind in ("cut", "fray", "deaf") else ()
+            self._cuts[number, other] = [*outgoing, *incoming]
+            world.after(seconds * self.dice.uniform(1, 1.3), self._reconnect, (number, other))
+        self._reconnect(None)
+
+    def _start(self, name, number):
+        if self._crashed.get(name) == number:
+            del self._crashed[name]
+            self.world.note(f"start {name}")
+            self.world.restart(name)
+
+    def _reconnect(self, fault):
+        self._cuts.pop(fault, None)
+        self.world.cuts = dict.fromkeys(pair for pairs in self._cuts.values() for pair in pairs)
+
+    def heal(self):
+        """End all partitions, and start all nodes with their old files. The other faults end by themselves."""
+        self.world.on_milestone = lambda name: None
+        self.world.wait(0.2)
+        self.world.note("heal")
+        self.world.no_stream_until.clear()
+        self._cuts.clear()
+        self._reconnect(None)
+        for name, number in list(self._crashed.items()):
+            self._start(name, number)
+            self.world.wait(self.dice.random() * 0.2)

@@ -1,0 +1,253 @@
+"""A simulated cluster of a random shape, whose client never stops, and which is checked after every event."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict
+from dataclasses import dataclass
+from itertools import count
+from random import Random
+
+from shardkv.cluster.bus.messages import needs_current_offset
+from shardkv.cluster.effects import CountKeys, Follow
+from shardkv.cluster.events import Received
+from shardkv.cluster.nodes import SLOTS, slots_of
+from shardkv.cluster.orders import AddSlots, Replicate, SetConfigEpoch
+from shardkv.cluster.write_lease import leased_until
+from shardkv.errors import ReplyError
+from tests.sim.durable_world import STEP
+from tests.sim.lives.branches import branches_in
+from tests.sim.migrating_world import MigratingWorld
+from tests.sim.voter_world import Violation, give_voters
+
+REPORT_SECONDS = 0.1
+CLIENT_SECONDS = 0.3
+MOST_NODES = 24
+
+
+@dataclass(frozen=True)
+class Shape:
+    """The size and the options with which a cluster begins."""
+
+    shards: int
+    copies: int
+    has_voters: bool
+    quorum: bool
+    min_replicas: int
+    node_timeout: float
+    allow_replica_migration: bool
+    require_full_coverage: bool
+    validity_factor: int
+
+    @classmethod
+    def draw(cls, dice: Random) -> Shape:
+        shards, quorum = dice.choice([1, 1, 2, 2, 2, 2, 3, 3, 3, 3, 4, dice.randint(5, 8)]), dice.random() < 0.5
+        return cls(
+            shards,
+            copies=3 if shards == 1 else dice.choice([2, 3, 3]),
+            has_voters=shards < 3 or dice.random() < 0.4,
+            quorum=quorum,
+            min_replicas=int(quorum and dice.random() < 0.7),
+            node_timeout=dice.choice([1.0, 2.0, 2.0, 3.0]),
+            allow_replica_migration=dice.random() < 0.5,
+            require_full_coverage=dice.random() < 0.5,
+            validity_factor=dice.choice([0, 1, 1, 10]),
+        )
+
+
+class LivingWorld(MigratingWorld):
+    """Key n is in slot n. The first shard also has all slots without a key, so only the others can be emptied."""
+
+    def __init__(self, seed, shape):
+        self.shape = shape
+        self.keys = list(range(shape.shards + 2))
+        self.diary = []  #: the faults, the operator's commands and the nodes' logs, as (time, node or "", text)
+        self.reached = Counter()
+        self.excused = set()  #: the acknowledged writes that the default durability may lose
+        self.dissolved = set()  #: the shards whose last primary has left them, because it had no slots
+        self.on_milestone = lambda name: None  #: called when a node's slots or role have changed
+        self.no_stream_until = defaultdict(float)  #: by node, until when it can neither replicate nor be replicated
+        self._shard_of_key = {}
+        self._elected_at = {}  #: when each shard last had an election, and the winner
+        self._served = defaultdict(lambda: (0, 0.0))
+        self._report_at, self._values = defaultdict(float), count(1)
+        options = {name: value for name, value in vars(shape).items() if name not in ("shards", "copies", "has_voters")}
+        # With that barrier no replica moves to another shard just because that one has none.
+        super().__init__(shape.shards * shape.copies, seed, migration_barrier=MOST_NODES, **options)
+        self.began = self.now
+        self.heard = self._hear
+
+    def create(self):
+        """Form the cluster, and start the client. Returns the host of each node, as a number."""
+        names, shards = list(self.hosts), self.shape.shards
+        for epoch, name in enumerate(names, 1):
+            self.order(name, SetConfigEpoch(epoch))
+        for key in self.keys:
+            self.order(names[key % shards], AddSlots(((key, key),)))
+        self.order("n0", AddSlots(((len(self.keys), SLOTS - 1),)))
+        self.flow()
+        for name in names[1:]:
+            self.meet("n0", name)
+        self.until(self.agreed, 120, "the cluster forms")
+        for index, name in enumerate(names[shards:]):
+            self.order(name, Replicate(self.id(names[index % shards]), empty=True))
+        places = {name: (index % shards + index // shards) % 3 for index, name in enumerate(names)}
+        if self.shape.has_voters:
+            give_voters(self, *{host: name for name, host in places.items()}.values())
+        for host in self.hosts.values():
+            host.disk_seconds = 0.004
+        self._run_client()
+        return places
+
+    def after(self, seconds, action, *arguments):
+        """Call an action later."""
+        self._at(self.now + seconds, action, *arguments)
+
+    def last_view(self, name):
+        """The view of a running node, or else the one on its disk."""
+        host = self.hosts[name]
+        return host.disk if host.machine is None else host.machine.view
+
+    def shard_of(self, name):
+        return self.last_view(name).me.shard_id
+
+    # ---- the diary
+
+    def note(self, text):
+        self.diary.append((self.now, "", text))
+
+    def _hear(self, host, line):
+        self.diary.append((self.now, host.name, line.text))
+        self.reached.update(branches_in(line.text))
+
+    def story(self, *, with_logs):
+        """The diary as lines, with the nodes' names in place of their IDs."""
+        names = {self.id(name): name for name in self.hosts}
+        return [
+            f"{moment - self.began:8.3f} {node or '==':3} "
+            + re.sub(r"([0-9a-f]{40})( \(\))?", lambda found: names.get(found[1], found[1][:6]), text)
+            for moment, node, text in self.diary
+            if with_logs or not node
+        ]
+
+    # ---- the client
+
+    def _run_client(self):
+        for name in self.up():
+            for key in self._keys_of(self.view(name).me.slots):
+                self.ask(name, key, None if self.rng.random() < 0.25 else next(self._values))
+        self.after(CLIENT_SECONDS * self.rng.uniform(0.5, 1.5), self._run_client)
+
+    def _keys_of(self, slots):
+        return slots_of(slots & (1 << len(self.keys)) - 1)
+
+    def _carry_out(self, host, life, operation, slow):
+        is_paused = (host.name, operation.key) in self._in_transit and operation.value is not None
+        if self._serves(host, operation.key) and not is_paused:
+            super()._carry_out(host, life, operation, slow)
+
+    def _reply(self, host, reply):
+        reply.operation.ended = self.now
+        moment, winner = self._elected_at.get(self.shard_of(host.name), (0.0, ""))
+        if winner != host.name and self.now < moment + self.shape.node_timeout and not reply.operation.reads:
+            self.excused.add(reply.operation.value)  # The former primary's lease has not ended yet.
+
+    def _excuse_what_it_lacks(self, name):
+        """A node becomes the primary. Its shard loses the writes that have not reached it."""
+        for key, shard in self._shard_of_key.items():
+            if shard == self.shard_of(name):
+                written = {each.value for each in self.operations if each.key == key and not each.reads}
+                self.excused |= written - set(self.values(name, key))
+
+    # ---- the nodes
+
+    def crash(self, *names):
+        """The nodes have ``appendfsync always``, but after a full sync the AOF needs a moment."""
+        for name in names:
+            self.save(name)
+        super().crash(*names)
+
+    def _boot(self, host):
+        store = self.stores.get(host.name)
+        has_lost_writes = store is not None and store.disk != store.log
+        super()._boot(host)
+        if has_lost_writes and host.disk.me.is_primary:
+            self._excuse_what_it_lacks(host.name)
+
+    def _flow(self):
+        by_id = {self.id(name): host for name, host in self.hosts.items()}
+        for name, host in self.hosts.items():
+            if host.machine is not None and not self.is_frozen(name):
+                self._replicate(host, by_id.get(self.source_of(host)))
+                if host.machine.failover_pending or host.machine.is_admitting or self.now >= self._report_at[name]:
+                    self._report_at[name] = self.now + REPORT_SECONDS * (3 if host.machine.steady else 1) - STEP / 2
+                    self._report_progress(host)
+        self._run_tasks()
+        self.after(STEP, self._flow)
+
+    def _replicate(self, host, primary):
+        if primary is not None and self.now < max(self.no_stream_until[host.name], self.no_stream_until[primary.name]):
+            primary = None
+        super()._replicate(host, primary)
+
+    def _count_keys(self, host):
+        view = host.machine.view
+        if view.my_shard_primary.slots:
+            return super()._count_keys(host)
+        return sum(bool(self.values(host.name, key)) for key in self._keys_of(~view.strays))
+
+    def _is_transferring(self, host):
+        return any(name == host.name for name, _ in self._in_transit)
+
+    def _take(self, name, order):
+        reply = super()._take(name, order)
+        if not isinstance(reply, ReplyError):
+            self._shard_of_key.update(dict.fromkeys(self._keys_of(order.slots), self.shard_of(name)))
+            self.on_milestone(name)
+        return reply
+
+    def _perform(self, host, effect):
+        if isinstance(effect, CountKeys):
+            host.keys = {key: self.values(host.name, key) for key in self._keys_of(~host.machine.view.strays)}
+        elif effect == Follow(None):
+            self._excuse_what_it_lacks(host.name)
+        super()._perform(host, effect)
+
+    def _handle(self, host, event):
+        if type(event) is Received and needs_current_offset(event.message):
+            self._report_progress(host)
+        before, state = host.machine.view.me, self.stores[host.name].state
+        super()._handle(host, event)
+        me = host.machine.view.me
+        if me.is_primary and before.is_replica:
+            if state is not None and state.shard != me.shard_id:
+                raise Violation(f"{host.name} is elected with the data of another shard")
+            self._elected_at[me.shard_id] = self.now, host.name
+            self._excuse_what_it_lacks(host.name)
+        has_left = me.shard_id != before.shard_id and before.is_primary and me.is_replica
+        if has_left and before.shard_id not in self._shard_of_key.values():
+            self.dissolved.add(before.shard_id)
+        if me is not before and (me.slots, me.primary) != (before.slots, before.primary):
+            self.diary.append((self.now, host.name, f"has keys {self._keys_of(me.slots)}, follows {me.primary}"))
+            self.on_milestone(host.name)
+        if me.slots or before.slots:
+            self._check_single_server(host)
+
+    def _writable(self, host):
+        """The slots for which a node would acknowledge a write, and until when."""
+        view, order = host.routed, self.stores[host.name].quorum_acks.order
+        if host.machine is None or view is None or view.state != "ok" or not view.me.slots:
+            return 0, 0.0
+        until = min(leased_until(host.machine._core), order.until) - host.skew
+        is_stopped = order.refusal or order.copies is None or not host.paused_until <= self.now < until
+        return (0, 0.0) if is_stopped else (view.me.slots & ~view.doubted, until)
+
+    def _check_single_server(self, host):
+        had, until = self._served[host.name]
+        slots, _ = self._served[host.name] = self._writable(host)
+        if not slots or (slots == had and self.now < until):
+            return
+        self._shard_of_key.update(dict.fromkeys(self._keys_of(slots), self.shard_of(host.name)))
+        for other in self.hosts.values() if self.shape.quorum or self.shape.has_voters else ():
+            if other is not host and (both := self._writable(other)[0] & slots):
+                raise Violation(f"{host.name} and {other.name} both serve slot {slots_of(both)[0]}")

@@ -1,0 +1,13 @@
+"""A sample of ``make lives``, with the first seeds."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.sim.lives.life import Life
+
+
+@pytest.mark.parametrize("number", range(6))
+def test_a_random_life_keeps_every_guarantee(seed, number):
+    print(f'To replay it: make lives ARGS="--seed {seed + number} --replay"')
+    Life(seed + number).live()
