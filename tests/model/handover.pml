@@ -5,11 +5,17 @@
    each shard's headers, the present one and any one earlier header can arrive. There is no clock, so a source may give
    up at any step. A node sends nothing until its nodes.conf is on disk, so writing that file is no step of its own.
 
-   The model leaves out rules 2 and 4, which concern waiting, and third shards.
+   A replaced primary lives on with its old slots, marks, epochs and keys, and is heard again at any moment. Its
+   successor is elected with only the epochs that were replicated. The rules for that are in shardkv/cluster/leaders.py.
+   This multiplies the states, so it applies only to the shards whose bits are set in RETURNS.
 
-   -DWITHOUT=n removes rule n. `make model` sets the bounds. */
+   The model leaves out rules 2 and 4 of the handover, which concern waiting, and third shards. It takes a successor to
+   know as much as its primary did of the other shard's elections.
+
+   -DWITHOUT=n removes rule n of the handover, and -DWITHOUT_LEADERS=n that of leaders.py. `make model` sets the bounds. */
 
 #define RULE(n) (WITHOUT != n)
+#define LEADERS_RULE(n) (WITHOUT_LEADERS != n)
 #define BIT(n)  (1 << (n))
 
 /* What a primary writes into its replication stream. */
@@ -17,10 +23,11 @@ typedef Slots {
   bool owns, taking;
   bool unreleased;                     /* the previous owner may still claim the slot */
   byte offer;                          /* the number of its open offer, or 0 */
+  byte epoch, current;                 /* the config epoch and the current epoch */
   byte keys                            /* the last write that its keys have, or 0 without keys */
 }
-Slots primary[2], replica[2];
-byte epoch[2], current[2];               /* the config epoch and the current epoch */
+Slots primary[2], replica[2], replaced[2], nothing;
+byte elections_known[2];               /* of the other shard */
 
 /* What a primary has only in memory. */
 mtype = { PAUSED, CONFIRMED, IN_DOUBT }
@@ -32,13 +39,14 @@ byte untaken[2];                       /* the offers that it has numbered and no
 /* The network. The first four are sets of offers, by receiver. */
 byte take[2], withdraw[2], taken[2], refused[2];
 byte take_epoch[OFFERS + 1];
-typedef Header { bool sent, claims, settled; byte config_epoch, current_epoch }
+typedef Header { bool sent, claims, certain, settled; byte elections, config_epoch, current_epoch }
 Header late[2];
 
 byte latest = 1, offers, failovers[2], restarts[2];
 
 #define t          (1 - s)
 #define P          primary[s]
+#define OLD        replaced[s]
 #define MAX(a, b)  ((a) > (b) -> (a) : (b))
 #define SERVES(x)  (primary[x].owns && stage[x] != IN_DOUBT)
 #define SAME(x, f) (primary[x].f == replica[x].f)
@@ -47,23 +55,25 @@ byte latest = 1, offers, failovers[2], restarts[2];
 
 inline assign(to, from) {
   to.owns = from.owns; to.taking = from.taking; to.unreleased = from.unreleased; to.offer = from.offer;
-  to.keys = from.keys
+  to.keys = from.keys;
+  if :: RETURNS & BIT(s) -> to.epoch = from.epoch; to.current = from.current :: else fi
 }
-inline bump() { current[s]++; epoch[s] = current[s] }
+inline bump() { P.current++; P.epoch = P.current }
 inline end_offer() { P.offer = 0; stage[s] = 0 }
 inline give() { P.owns = 0; P.keys = 0; end_offer() }
 inline claim() { P.taking = 0; P.owns = 1; P.unreleased = 1 }
 inline new_process() { stage[s] = (P.offer -> IN_DOUBT : 0); asking[s] = 0; accepted[s] = 0; untaken[s] = 0 }
 
 /* slot_claims.py */
-inline read_header(claims_slot, is_settled, their_epoch, their_current) {
-  current[s] = MAX(current[s], their_current);
+inline read_header(their_elections, claims_slot, is_certain, is_settled, their_epoch, their_current) {
+  P.current = MAX(P.current, their_current);
+  elections_known[s] = MAX(elections_known[s], their_elections);
   if
-  :: claims_slot && P.unreleased && their_epoch >= epoch[s] -> bump()
-  :: claims_slot && P.owns && !P.unreleased && their_epoch > epoch[s] -> assert(P.offer); give()
-  :: !claims_slot && P.unreleased && is_settled && their_current >= epoch[s] ->
+  :: claims_slot && P.unreleased && their_epoch >= P.epoch -> bump()
+  :: claims_slot && is_certain && P.owns && !P.unreleased && their_epoch > P.epoch -> assert(P.offer); give()
+  :: !claims_slot && P.unreleased && is_settled && their_current >= P.epoch ->
      P.unreleased = 0;
-     if :: their_epoch > epoch[s] -> bump() :: else fi
+     if :: their_epoch > P.epoch -> bump() :: else fi
   :: else
   fi
 }
@@ -74,7 +84,7 @@ end:
   do
   :: d_step { take[s] & BIT(n) && IS_ABOUT(n, accepted[s]) ->
        untaken[s] = untaken[s] & ~BIT(accepted[s]); accepted[s] = 0; P.taking = 1;
-       current[s] = MAX(current[s], take_epoch[n]) }
+       P.current = MAX(P.current, take_epoch[n]) }
   :: d_step { withdraw[s] & untaken[s] & BIT(n) ->
        accepted[s] = (accepted[s] == n -> 0 : accepted[s]); refused[t] = refused[t] | BIT(n) }
   :: d_step { withdraw[s] & ~untaken[s] & BIT(n) && SETTLED(s) && !P.taking && !P.owns ->
@@ -94,12 +104,13 @@ end:
 
   /* As the source, it gets a number, offers the slot, pauses, sends the keys, and asks the target to take the slot. */
   :: d_step { P.owns && !P.offer && offers < OFFERS && !primary[t].owns && !primary[t].taking ->
+       elections_known[t] = failovers[s]; /* The target accepts only the owner in its own view. */
        offers++; asking[s] = offers; accepted[t] = offers; untaken[t] = untaken[t] | BIT(offers); primary[t].keys = 0 }
   :: d_step { asking[s] && P.owns && (!P.unreleased || !RULE(5)) -> P.offer = asking[s]; asking[s] = 0; P.unreleased = 0 }
   :: d_step { P.offer && !stage[s] && SAME(s, offer) && accepted[t] == P.offer ->
        stage[s] = PAUSED; primary[t].keys = P.keys }
   :: d_step { stage[s] == PAUSED && SAME(t, keys) && accepted[t] == P.offer -> stage[s] = CONFIRMED }
-  :: d_step { stage[s] == CONFIRMED -> stage[s] = IN_DOUBT; take[t] = take[t] | BIT(P.offer); take_epoch[P.offer] = current[s] }
+  :: d_step { stage[s] == CONFIRMED -> stage[s] = IN_DOUBT; take[t] = take[t] | BIT(P.offer); take_epoch[P.offer] = P.current }
 
   /* The migration is cancelled, or times out. */
   :: d_step { P.offer && (stage[s] != IN_DOUBT || !RULE(3)) -> end_offer() }
@@ -110,18 +121,36 @@ end:
   :: d_step { !P.owns && !P.taking -> accepted[s] = 0; P.keys = 0 }
 
   /* Headers arrive, and one is delayed. */
-  :: d_step { read_header(primary[t].owns, SETTLED(t), epoch[t], current[t]) }
-  :: d_step { late[t].sent -> read_header(late[t].claims, late[t].settled, late[t].config_epoch, late[t].current_epoch) }
+  :: d_step { read_header(failovers[t], primary[t].owns, !primary[t].offer, SETTLED(t), primary[t].epoch, primary[t].current) }
+  :: d_step { late[t].sent && (late[t].elections >= elections_known[s] || !LEADERS_RULE(2)) ->
+       read_header(late[t].elections, late[t].claims, late[t].certain, late[t].settled,
+                   late[t].config_epoch, late[t].current_epoch) }
   :: d_step { LATE_HEADERS > late[0].sent + late[1].sent ->
-       late[s].sent = 1; late[s].claims = P.owns; late[s].settled = SETTLED(s);
-       late[s].config_epoch = epoch[s]; late[s].current_epoch = current[s] }
+       late[s].sent = 1; late[s].claims = P.owns; late[s].certain = !P.offer; late[s].settled = SETTLED(s);
+       late[s].elections = failovers[s];
+       late[s].config_epoch = P.epoch; late[s].current_epoch = P.current }
 
   /* The replica is elected, in an epoch above that of any request which its primary has replicated. It takes
      its slots from the replication stream, whatever headers it has read (succession.py). */
   :: d_step { failovers[s] < FAILOVERS ->
+       if :: RETURNS & BIT(s) -> assign(OLD, P); OLD.offer = 0; OLD.taking = 0 :: else fi;
        failovers[s]++; assign(P, replica[s]); new_process(); bump();
        if :: P.taking -> claim() :: else fi }
   :: d_step { restarts[s] < RESTARTS -> restarts[s]++; P.taking = 0; new_process() }
+
+  /* A replaced primary is never confirmed. So it raises no epoch for its old mark, and its claim is uncertain. */
+  :: d_step { OLD.unreleased && primary[t].epoch > OLD.epoch && !LEADERS_RULE(2) ->
+       OLD.unreleased = 0; OLD.current = MAX(OLD.current, primary[t].current) + 1; OLD.epoch = OLD.current }
+  :: d_step { replaced[t].epoch && (elections_known[s] < failovers[t] || !LEADERS_RULE(2)) ->
+       read_header(0, replaced[t].owns, !LEADERS_RULE(2), false, replaced[t].epoch, replaced[t].current) }
+
+  /* It meets its successor, and the loser gets a full sync. */
+  :: d_step { OLD.epoch ->
+       if
+       :: OLD.owns && OLD.epoch > P.epoch && !LEADERS_RULE(1) -> assign(P, OLD); assign(replica[s], P); new_process()
+       :: else -> P.current = MAX(P.current, OLD.current)
+       fi;
+       assign(OLD, nothing) }
 
   :: d_step {
        assert(!(SERVES(0) && SERVES(1)));                                  /* at most one node serves the slot */
@@ -134,7 +163,7 @@ end:
 init {
   byte s, n;
   atomic {
-    P.owns = 1; P.keys = 1; assign(replica[s], P); bump();
+    P.owns = 1; P.keys = 1; bump(); assign(replica[s], P);
     for (s : 0 .. 1) {
       run shard(s);
       for (n : 1 .. OFFERS) { run receive(s, n) }

@@ -37,7 +37,7 @@ def check(spin, folder, *, terms=2, writes=1, changes=0, new_copies=0, without=0
 def check_handover(spin, folder, **changes):
     """Each shard may have so many failovers and restarts."""
     bounds = {"OFFERS": 2, "WRITES": 1, "FAILOVERS": 1, "RESTARTS": 1, "LATE_HEADERS": 1, "WITHOUT": 0}
-    return verify(spin, folder, "handover.pml", bounds | changes)
+    return verify(spin, folder, "handover.pml", bounds | {"RETURNS": 0, "WITHOUT_LEADERS": 0} | changes)
 
 
 def verify(spin, folder, model, bounds):
@@ -74,6 +74,20 @@ def test_a_slot_changes_its_owner_exactly_once(spin, tmp_path, bounds):
 @pytest.mark.parametrize("rule", [1, 3, 5])
 def test_each_rule_of_the_handover_is_needed(spin, tmp_path, rule):
     assert "assertion violated" in check_handover(spin, tmp_path, WITHOUT=rule)
+
+
+#: Bounds under which the replaced primaries of both shards, of the first source and of the first target return.
+RETURNING = [{"RETURNS": 3, "LATE_HEADERS": 0}, {"RETURNS": 1, "RESTARTS": 0}, {"RETURNS": 2, "RESTARTS": 0}]
+
+
+@pytest.mark.parametrize("bounds", RETURNING, ids=str)
+def test_a_replaced_primary_changes_nothing(spin, tmp_path, bounds):
+    assert_holds(check_handover(spin, tmp_path, **bounds), bounds)
+
+
+@pytest.mark.parametrize("rule", [1, 2])
+def test_a_replaced_primary_does_harm_without_each_rule_about_leaders(spin, tmp_path, rule):
+    assert "assertion violated" in check_handover(spin, tmp_path, **RETURNING[0], WITHOUT_LEADERS=rule)
 
 
 def check_leases(spin, folder, **changes):
