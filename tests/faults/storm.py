@@ -53,7 +53,7 @@ class Storm:
         self._moves: list[threading.Thread] = []
         self._world = world
         self._network = network
-        self._rng = rng
+        self.rng = rng
         self._under_way: list[tuple[float, int, Server, Undo]] = []
         self.counted: dict[str, int] = {}
 
@@ -62,17 +62,17 @@ class Storm:
         timeout = NODE_TIMEOUT_MS / 1000
         end = time.monotonic() + seconds
         while time.monotonic() < end:
-            time.sleep(self._rng.uniform(0, CALM * timeout))
+            time.sleep(self.rng.uniform(0, CALM * timeout))
             self._end_until(time.monotonic())
             hit = {server for *_, server, _ in self._under_way}
             spared = [server for server in self._world.servers if server not in hit]
-            if not hit and self._rng.random() < 0.1:
+            if not hit and self.rng.random() < 0.1:
                 self._cut_the_power()
-            elif self._moves_slots and self._rng.random() < 0.35:
-                self.move_a_slot(whole=self._moves_whole and self._rng.random() < 0.5)
+            elif self._moves_slots and self.rng.random() < 0.35:
+                self.move_a_slot(whole=self._moves_whole and self.rng.random() < 0.5)
             elif len(hit) < len(self._world.servers) * AT_ONCE:
-                server = self._rng.choice(spared)
-                self._begin(self._rng.choice([*self._faults(server)]), server, self._rng.uniform(0, LONGEST * timeout))
+                server = self.rng.choice(spared)
+                self._begin(self.rng.choice([*self._faults(server)]), server, self.rng.uniform(0, LONGEST * timeout))
         self._end_until(float("inf"))
         for move in self._moves:
             move.join()
@@ -104,7 +104,7 @@ class Storm:
 
     def _begin(self, name: str, server: Server, lasts: float) -> None:
         begin, end = self._faults(server)[name]
-        self._count(name)
+        self.count(name)
         begin()
         heapq.heappush(self._under_way, (time.monotonic() + lasts, sum(self.counted.values()), server, end))
 
@@ -117,21 +117,22 @@ class Storm:
 
     def move_a_slot(self, *, whole: bool) -> threading.Thread:
         """Begin a migration in a thread."""
-        self._count("slot moved as a whole" if whole else "slot moved key by key")
-        rng = random.Random(self._rng.random())
+        self.count("slot moved as a whole" if whole else "slot moved key by key")
+        rng = random.Random(self.rng.random())
         work = partial(move_slot, self._world.servers, rng.choice(TAGS), rng, whole=whole)
         self._moves.append(threading.Thread(target=work))
         self._moves[-1].start()
         return self._moves[-1]
 
     def _cut_the_power(self) -> None:
-        self._count("all without power")
+        self.count("all without power")
         for server in self._world.servers:
             server.kill()
         for server in self._world.servers:
             self._world.start(server)
 
-    def _count(self, name: str) -> None:
+    def count(self, name: str) -> None:
+        """Count a fault for the report."""
         self.counted[name] = self.counted.get(name, 0) + 1
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.released.released import EighthReleasedNode, FifthReleasedNode, SeventhReleasedNode
+from tests.released.released import EighthReleasedNode, FifthReleasedNode, NinthReleasedNode, SeventhReleasedNode
 from tests.released.test_new_data import OPTIONS
 from tests.support.processes import Node, wait_for
 from tests.wire.migration.test_slot_moves import job
@@ -16,7 +16,13 @@ COUNTS = "GET n; LLEN l; XLEN x; ZSCORE z ada; HGET h f"
 
 
 @pytest.mark.parametrize(
-    "release", [pytest.param(FifthReleasedNode, marks=pytest.mark.long), SeventhReleasedNode, EighthReleasedNode]
+    "release",
+    [
+        pytest.param(FifthReleasedNode, marks=pytest.mark.long),
+        pytest.param(SeventhReleasedNode, marks=pytest.mark.long),
+        EighthReleasedNode,
+        NinthReleasedNode,
+    ],
 )
 def test_slots_move_there_and_back_under_writes(release: type[Node]) -> None:
     with release(**OPTIONS) as released, Node(**OPTIONS) as node, released.client() as old, node.client() as new:

@@ -9,7 +9,7 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 from shardkv_testing.process import Forked, ServerProcess
 
@@ -40,8 +40,8 @@ def _is_stopped(pid: int) -> bool:
     return set(states) <= {"T"}
 
 
-def wait_for(condition: Callable[[], object], timeout: float = 10.0, what: str = "") -> None:
-    """Polls until the condition is true; an AssertionError inside it counts as not yet.
+def wait_for(condition: Callable[[], object], timeout: float = 10.0, what: str = "") -> Any:
+    """Polls until the condition is true, and returns its value; an AssertionError inside it counts as not yet.
 
     Raises AssertionError after ``timeout`` seconds.
     """
@@ -50,8 +50,8 @@ def wait_for(condition: Callable[[], object], timeout: float = 10.0, what: str =
     while True:
         last: AssertionError | None = None
         try:
-            if condition():
-                return
+            if value := condition():
+                return value
         except AssertionError as failure:
             last = failure
         if time.monotonic() >= end:

@@ -11,6 +11,7 @@ from functools import partial
 from tests.support.namespaces import why_not
 
 from .deployments import DEPLOYMENTS
+from .handovers import lose_hosts_around_handovers
 from .run import in_bouts, run
 
 
@@ -26,7 +27,12 @@ def main() -> int:
     wrong = False
     for name in [chosen.deployment] if chosen.deployment else DEPLOYMENTS:
         print(f"{name}, seed {chosen.seed}, {chosen.seconds:g} s", flush=True)
-        verdict = run(DEPLOYMENTS[name], chosen.seed, partial(in_bouts, chosen.seconds))
+        if DEPLOYMENTS[name].shares_hosts and why_not():
+            print("  not run: the hosts need network namespaces")
+            wrong = wrong or bool(chosen.deployment)
+            continue
+        strike = lose_hosts_around_handovers if DEPLOYMENTS[name].shares_hosts else in_bouts
+        verdict = run(DEPLOYMENTS[name], chosen.seed, partial(strike, chosen.seconds))
         print(verdict, flush=True)
         wrong = wrong or bool(verdict.anomalies)
     return int(wrong)

@@ -15,24 +15,30 @@ from tests.support.processes import Node, OptionValue
 
 @dataclass(frozen=True)
 class Deployment:
-    """A cluster with one host for each node."""
+    """A cluster with one host for each node, or with a node of every shard on each host."""
 
     shards: int
     replicas: int  #: of each shard
     options: Mapping[str, OptionValue] = field(default_factory=dict)
     #: the option that has the clients' port; another than ``port`` is given a free one
     entrance: str = "port"
+    shares_hosts: bool = False
 
     @property
     def hosts(self) -> tuple[str, ...]:
         """Their names."""
-        return tuple(f"host{number}" for number in range(self.shards * (1 + self.replicas)))
+        return tuple(
+            f"host{number}" for number in range((1 if self.shares_hosts else self.shards) * (1 + self.replicas))
+        )
 
 
 _SINGLE_ENDPOINT: Final = {"cluster_proxy": "yes", "cluster_proxy_cross_slot": "yes"}
 DEPLOYMENTS: Final = {
     "quorum": Deployment(3, 1, _SINGLE_ENDPOINT | {"durability": "quorum"}),
     "endpoint": Deployment(1, 2, {"durability": "quorum", "min_replicas_to_write": 1}, "endpoint-port"),
+    "hosts": Deployment(
+        3, 2, _SINGLE_ENDPOINT | {"durability": "quorum", "min_replicas_to_write": 1}, shares_hosts=True
+    ),
     "disk": Deployment(3, 0, _SINGLE_ENDPOINT),
 }
 
@@ -43,7 +49,8 @@ class Deployed(World):
     def __init__(self, deployment: Deployment, network: Network | None) -> None:
         options = {"appendfsync": "always", "enable_debug_command": "yes", "shutdown_on_sigterm": "failover"}
         options |= deployment.options
-        super().__init__(Node, network, deployment.hosts, **options)
+        sides = deployment.hosts * (deployment.shards if deployment.shares_hosts else 1)
+        super().__init__(Node, network, sides, **options)
         self.deployment = deployment
         for server in self.servers:
             if deployment.entrance not in server.options:
