@@ -23,6 +23,7 @@ from .cluster.status import status
 from .cluster.voters_command import voters
 from .completion import completion
 from .files.check_aof import check_aof
+from .files.check_backup import check_backup
 from .files.check_rdb import check_rdb
 from .files.rdb_list import rdb
 from .keeping.down import down
@@ -75,6 +76,7 @@ TASKS: dict[str, dict[click.Command, str]] = {
     },
     "Inspect files": {
         check_aof: "Verify an append-only file, or cut off its damaged end.",
+        check_backup: "Verify a backup, without a cluster.",
         check_rdb: "Verify a snapshot.",
         rdb: "List the keys of a snapshot.",
     },

@@ -1,6 +1,6 @@
 """``shardkv-admin backup``: every primary's snapshot in a folder.
 
-It is what ``redis-cli --cluster backup`` writes: an RDB file for each primary, and ``nodes.json`` with the layout. A
+It is what ``redis-cli --cluster backup`` writes: an RDB file for each primary, and the manifest ``nodes.json``. A
 backup replaces an earlier one in its folder only once it is complete.
 
 The primaries are saved one after the other, or those of a single endpoint at one moment. If keys move meanwhile, or a
@@ -13,7 +13,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import replace
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import IO, Final
 
@@ -25,15 +25,18 @@ from ..access import Access
 from ..address import Address, address_word
 from ..client import connect
 from ..exits import Failure, run
+from ..files.backup_manifest import LAYOUT, Summary, name_of
+from ..files.backup_manifest import saved_slots as saved_slots
+from ..files.check_backup import snapshots_in
+from ..files.snapshot_contents import read_contents, size_and_checksum
 from ..render import Progress, errors_as_json, finish, show
 from .change_options import changing_options, confirmed, look
 from .migration.plan import slots_of
 from .one_moment import save_at_one_moment
 from .single_endpoint import has_transactions
 from .survey import NodeReport, Survey
-from .view import SLOTS, parse_info
+from .view import parse_info
 
-LAYOUT: Final = "nodes.json"
 #: How often a primary is saved at most.
 ROUNDS: Final = 5
 #: How long the nodes get to agree on the owners of slots, in each round.
@@ -41,13 +44,8 @@ SETTLE_SECONDS: Final = 1.0
 _TORN: Final = "Warning: the shards could not be saved at one moment, so the backup may have half of a transaction."
 
 
-def name_of(host: object, port: object, node: object) -> str:
-    """The name of a primary's snapshot."""
-    return f"redis-node-{host}-{port}-{node}.rdb"
-
-
 def file_of(node: NodeReport) -> str:
-    """The same, for a node."""
+    """The name of a primary's snapshot."""
     return name_of(node.address.host, node.address.port, node.line.id)
 
 
@@ -69,6 +67,15 @@ class Draft:
 
     def _part(self, name: str) -> Path:
         return self.folder / f"{name}.part"
+
+    def summary(self, node: NodeReport) -> Summary:
+        """Read a primary's snapshot back. Raises Failure if it could not be restored."""
+        path = self._part(file_of(node))
+        slots = frozenset((*slots_of(node), *(slot for slot, _ in node.line.importing)))
+        try:
+            return Summary(*size_and_checksum(path), read_contents(path, slots).keys)
+        except Failure as failure:
+            raise Failure(f"{failure.message} (no backup was made)") from None
 
     def settle(self, names: Sequence[str], former: Sequence[str]) -> None:
         """Rename these files into place and delete the rest of an earlier backup. Raises OSError."""
@@ -148,20 +155,26 @@ def backup(address: Address, folder: Path, yes: bool, dry_run: bool, access: Acc
         with drafted(folder) as draft:
             seen, sizes = run(lambda: fetch(address, draft, access, quiet=as_json))
             names, total = list(sizes), sum(sizes.values())
+            summaries = {node.line.id: {"snapshot": asdict(draft.summary(node))} for node in heads_of(seen)}
+            manifest = [node | summaries.get(str(node["name"]), {}) for node in layout(seen)]
             with draft.opened(LAYOUT) as target:
-                target.write(json.dumps(layout(seen), indent=2).encode() + b"\n")
+                target.write(json.dumps(manifest, indent=2).encode() + b"\n")
             draft.settle([*names, LAYOUT], former)
+    if others := [name for name in snapshots_in(folder) if name not in names]:
+        show(f"Warning: restore refuses {folder} while it also has {', '.join(others)}.", err=True)
     finish("backup", "done", as_json, f"{len(names)} snapshot(s), {total} bytes, in {folder}.", files=names)
 
 
 def heads_of(seen: Survey) -> list[NodeReport]:
-    """The primaries, each with its own line. Raises Failure if one that has keys is unreachable."""
+    """The primaries that own or import slots, each with its own line. Raises Failure if one is unreachable."""
     heads = [replace(node, line=node.own) for node in seen.nodes if node.own is not None and node.own.is_primary]
     targets = {target for node in heads for _, target in node.line.migrating}
     lost = [str(n.address) for n in seen.nodes if n.failure is not None and (n.line.slots or n.line.id in targets)]
     if lost:
         raise Failure(f"unreachable primaries: {', '.join(lost)}; the backup would be incomplete")
-    return heads
+    if not any(node.line.slots for node in (*heads, *seen.nodes)):
+        raise Failure(f"{seen.asked} is part of a cluster that serves no slots (no backup was made)")
+    return [node for node in heads if node.line.slots or node.line.importing]
 
 
 def has_one_owner_each(seen: Survey, heads: Sequence[NodeReport]) -> bool:
@@ -233,22 +246,3 @@ def layout(seen: Survey) -> list[dict[str, object]]:
         }
         for node, line in ((node, node.own or node.line) for node in seen.nodes)
     ]
-
-
-def saved_slots(folder: Path) -> dict[str, frozenset[int]]:
-    """The slots whose keys count, by the name of the snapshot. Backups by redis-cli or versions before 0.4.0 list none.
-    Raises Failure."""
-    try:
-        return {
-            name_of(node["host"], node["port"], node["name"]): frozenset(
-                slot for first, last in node["saved_slots"] for slot in range(first, min(last + 1, SLOTS))
-            )
-            for node in json.loads((folder / LAYOUT).read_bytes())
-            if "saved_slots" in node
-        }
-    except FileNotFoundError:
-        return {}
-    except OSError as error:
-        raise Failure(f"{folder / LAYOUT}: {error.strerror}") from error
-    except (ValueError, TypeError, KeyError):
-        raise Failure(f"{folder / LAYOUT} is damaged; without it, all keys of the snapshots are restored") from None

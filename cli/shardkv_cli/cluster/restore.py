@@ -1,14 +1,14 @@
 """``shardkv-admin restore``: all functions, search indexes and keys of a backup into a cluster.
 
-The layout may differ from the original: each key goes to its slot's current owner, and functions to all primaries.
+The layout may differ from the original: each key goes to its slot's current owner, and functions to all owners.
+The folder is verified before the first write, and every key is looked up after the last.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack
-from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, TypeAlias
 
@@ -17,23 +17,25 @@ from click.types import convert_type
 
 from shardkv.config import Config
 from shardkv.errors import ReplyError
-from shardkv.keyspace.slots import key_slot
-from shardkv.persist.rdb.events import Library, ModuleAux, Repaired, Select
-from shardkv.persist.rdb.faults import RdbFault
+from shardkv.persist.rdb.events import Key
 from shardkv.persist.rdb.packing import Packing
+from shardkv.values.hashes import HashValue
 
 from ..access import Access
 from ..address import Address, address_word
 from ..client import Client, connect, each
 from ..exits import Failure, run
+from ..files.backup_manifest import saved_slots
+from ..files.check_backup import Verified, verify
 from ..files.point_in_time import restore_folders, unix_seconds
-from ..files.rdb_walk import readable
+from ..files.snapshot_contents import Contents, keys_of, read_contents
 from ..module_data import requests_for
-from ..render import Progress, errors_as_json, finish
-from ..restoring import events_of, restore_request
-from .backup import saved_slots
-from .change_options import changing_options, confirmed, if_unfinished, look, primaries_of, print_lines
+from ..render import Progress, errors_as_json, finish, show
+from ..restoring import restore_request
+from .change_options import changing_options, confirmed, if_unfinished, primaries_of
+from .key_count import KeyCount
 from .migration.plan import slots_of
+from .owners import survey_owners
 from .survey import NodeReport, Survey
 
 #: Requests, and about how many bytes, that a node gets before its replies are read.
@@ -41,54 +43,23 @@ PORTION: Final = 200
 PORTION_BYTES: Final = 4 << 20
 
 Request: TypeAlias = tuple[bytes, ...]
+#: The slots whose keys are restored, by the name of the snapshot; None for all slots.
+SavedSlots: TypeAlias = Mapping[str, frozenset[int] | None]
 
 
-@dataclass(slots=True)
-class Contents:
-    """A summary of a snapshot's contents."""
-
-    keys: int = 0
-    database: int = 0  #: the highest with keys
-    libraries: list[bytes] = field(default_factory=list)
-    module_data: list[ModuleAux] = field(default_factory=list)
-    remarks: list[str] = field(default_factory=list)
-
-
-def restores_of(path: Path, contents: Contents | None = None) -> Iterator[tuple[int, int, Request]]:
-    """The keys of a snapshot as (database, slot, RESTORE without REPLACE); all else goes to ``contents``. Raises
-    Failure for a file that is not a complete snapshot."""
-    packing, found = Packing.of(Config()), contents or Contents()
-    database, slots = 0, saved_slots(path.parent).get(path.name)
-    try:
-        with path.open("rb") as source:
-            for event in events_of(source):
-                if isinstance(event, tuple):
-                    slot = key_slot(event[0])
-                    if slots is not None and slot not in slots:
-                        continue  # a copy of a key that another primary owned
-                    found.keys += 1
-                    found.database = max(found.database, database)
-                    yield database, slot, tuple(restore_request(event, packing))
-                elif isinstance(event, Select):
-                    database = event.index
-                elif isinstance(event, Library):
-                    found.libraries.append(event.code)
-                elif isinstance(event, ModuleAux):
-                    found.module_data.append(event)
-                elif isinstance(event, Repaired):
-                    found.remarks.append(f"{path.name}: {readable(event.key[:64])}: {event.reason}")
-    except RdbFault as fault:
-        raise Failure(f"{path}: {fault}") from None
-    except OSError as error:
-        raise Failure(f"{path}: {error.strerror}") from None
+def restores_of(
+    path: Path, contents: Contents | None = None, slots: SavedSlots | None = None
+) -> Iterator[tuple[int, int, Request]]:
+    """The keys of a snapshot as (database, slot, RESTORE without REPLACE); all else goes to ``contents``. ``slots``
+    come from the manifest by default. Raises Failure for a file that is not a complete snapshot."""
+    packing, wanted = Packing.of(Config()), (slots or saved_slots(path.parent)).get(path.name)
+    for database, slot, key in keys_of(path, wanted, contents or Contents()):
+        yield database, slot, tuple(restore_request(key, packing))
 
 
 def contents_of(path: Path) -> Contents:
     """Read a snapshot to its end. Raises Failure."""
-    contents = Contents()
-    for _ in restores_of(path, contents):
-        pass
-    return contents
+    return read_contents(path, saved_slots(path.parent).get(path.name))
 
 
 class Sender:
@@ -143,11 +114,25 @@ class Sender:
 @click.option(
     "--at", type=unix_seconds, metavar="TIME", help="Bring AOFs back to this second: Unix seconds or ISO 8601."
 )
+@click.option(
+    "--partial",
+    is_flag=True,
+    help="Accept that keys are lost: load the intact snapshots of a damaged backup, or go back past a move of slots.",
+)
 @changing_options
 def restore(
-    places: tuple[str, ...], replace: bool, at: int | None, yes: bool, dry_run: bool, access: Access, as_json: bool
+    places: tuple[str, ...],
+    replace: bool,
+    at: int | None,
+    yes: bool,
+    dry_run: bool,
+    access: Access,
+    as_json: bool,
+    partial: bool = False,
 ) -> None:
-    """Load the functions and keys of all snapshots (*.rdb) in FOLDER into the cluster of HOST:PORT.
+    """Load the functions and keys of the backup or the snapshots (*.rdb) in FOLDER into the cluster of HOST:PORT.
+
+    The folder is verified first, and the command fails if a key is missing from the cluster afterwards.
 
     To resume after an interruption, run it again. Keys already restored are kept, or overwritten with --replace.
 
@@ -160,29 +145,32 @@ def restore(
     as_folder = click.Path(path_type=Path, file_okay=False, exists=True)
     if at is None:
         address = convert_type(address_word)(places[0])
-        load_backup(address, as_folder(places[1]), replace, yes, dry_run, access, as_json)
+        load_backup(address, as_folder(places[1]), replace, yes, dry_run, access, as_json, partial=partial)
         return
     with errors_as_json(as_json, command="restore", result="failed"):
-        restore_folders(list(map(as_folder, places)), at, yes=yes, dry_run=dry_run, as_json=as_json)
+        restore_folders(list(map(as_folder, places)), at, yes=yes, dry_run=dry_run, as_json=as_json, partial=partial)
 
 
 def load_backup(
-    address: Address, folder: Path, replace: bool, yes: bool, dry_run: bool, access: Access, as_json: bool
+    address: Address,
+    folder: Path,
+    replace: bool,
+    yes: bool,
+    dry_run: bool,
+    access: Access,
+    as_json: bool,
+    *,
+    partial: bool = False,
 ) -> None:
     """Load the snapshots of a folder into a running cluster."""
     with errors_as_json(as_json, command="restore", result="failed"):
-        seen = run(lambda: look(address, access))
-        files = sorted(folder.glob("*.rdb"))
-        if not files:
-            raise Failure(f"there is no *.rdb in {folder}")
-        found = [contents_of(path) for path in files]  # every file is validated before anything is written
-        keys, highest = sum(contents.keys for contents in found), max(contents.database for contents in found)
+        seen = run(lambda: survey_owners(address, access))
+        backup = _restorable(folder, partial=partial, as_json=as_json)
+        slots = {entry.name: entry.saved_slots for entry in backup.intact}
+        files, found = [folder / name for name in slots], backup.intact.values()
+        keys, highest = backup.keys, max(contents.database for contents in found)
         libraries = list(dict.fromkeys(code for contents in found for code in contents.libraries))
         definitions = requests_for([record for contents in found for record in contents.module_data], replace=replace)
-        print_lines(
-            as_json, *(f"  {path.name}: {contents.keys} key(s)" for path, contents in zip(files, found, strict=True))
-        )
-        print_lines(as_json, *(f"  repaired: {remark}" for contents in found for remark in contents.remarks))
         run(lambda: refuse_too_many_databases(seen, highest, access))
         if dry_run:
             finish("restore", "planned", as_json, "Nothing was changed (--dry-run).", keys=keys)
@@ -193,11 +181,27 @@ def load_backup(
         loaded = run(lambda: load_functions(seen, libraries, replace, access))
         run(lambda: define(seen, definitions, access))
         with if_unfinished("the backup is restored in part: to finish, repeat the command"):
-            sent = run(lambda: restore_keys(seen, files, keys, replace, access, quiet=as_json))
+            sent = run(lambda: restore_keys(seen, files, keys, replace, access, quiet=as_json, slots=slots))
+            count = run(lambda: _count_keys(seen, folder, slots, keys, access, quiet=as_json))
     line = f"{sent.restored} key(s) restored" + (f", {sent.kept} kept as they were." if sent.kept else ".")
     if libraries:
         line += f" {loaded} of {len(libraries)} function library(s) loaded."
-    finish("restore", "done", as_json, line, restored=sent.restored, kept=sent.kept, functions=loaded)
+    line += f" {count.found} key(s) counted afterwards" + (
+        f", and {count.expired} have expired." if count.expired else "."
+    )
+    numbers = {"restored": sent.restored, "kept": sent.kept, "counted": count.found, "expired": count.expired}
+    finish("restore", "partial" if backup.problems else "done", as_json, line, **numbers, functions=loaded)
+
+
+def _restorable(folder: Path, *, partial: bool, as_json: bool) -> Verified:
+    """Verify a folder and describe it. Raises Failure if it must not be restored."""
+    backup = verify(folder)
+    if backup.problems and not (partial and backup.intact):
+        advice = "; --partial restores the intact snapshots" if backup.intact else ""
+        raise Failure(f"the backup is not intact: {'; '.join(backup.problems)} (nothing was changed{advice})")
+    backup.report(as_json=as_json)
+    show(*(f"Warning: {problem}." for problem in backup.problems), err=True)
+    return backup
 
 
 async def refuse_too_many_databases(seen: Survey, highest: int, access: Access) -> None:
@@ -246,7 +250,14 @@ async def define(seen: Survey, requests: Sequence[list[bytes]], access: Access) 
 
 
 async def restore_keys(
-    seen: Survey, files: Sequence[Path], total: int, replace: bool, access: Access, *, quiet: bool
+    seen: Survey,
+    files: Sequence[Path],
+    total: int,
+    replace: bool,
+    access: Access,
+    *,
+    quiet: bool,
+    slots: SavedSlots | None = None,
 ) -> Sender:
     """Send every key of the files to its slot's owner. Raises Failure."""
     heads = primaries_of(seen)
@@ -258,11 +269,45 @@ async def restore_keys(
         sender, done = Sender(clients, owners, replace), 0
         with Progress(quiet=quiet) as progress:
             for path in files:
-                for place in restores_of(path):
+                for place in restores_of(path, slots=slots):
                     await sender.add(*place)
                     done += 1
                     if done % PORTION == 0:
                         progress.update("Keys sent", done, total)
             await sender.flush()
             progress.update("Keys sent", total, total)
+        for client in clients.values():
+            if "role:master" not in await client.text("INFO", "replication"):
+                raise Failure(f"{client.address} has failed over, and may have lost keys")
     return sender
+
+
+async def _count_keys(
+    seen: Survey, folder: Path, slots: SavedSlots, total: int, access: Access, *, quiet: bool
+) -> KeyCount:
+    """Look up every key of the snapshots on its owner. Raises Failure if one is missing and has not expired."""
+    count = KeyCount()
+    async with AsyncExitStack() as stack:
+        owners: dict[int, Client] = {}
+        for node in primaries_of(seen):
+            owners |= dict.fromkeys(slots_of(node), await stack.enter_async_context(connect(node.address, access)))
+        progress = stack.enter_context(Progress(quiet=quiet))
+        keys = (key for name, wanted in slots.items() for key in keys_of(folder / name, wanted, Contents()))
+        for done, (database, slot, key) in enumerate(keys):
+            await count.expect(owners[slot], database, key[0], _end_of(key))
+            if done % PORTION == 0:
+                progress.update("Keys counted", done, total)
+        await count.finish()
+        progress.update("Keys counted", total, total)
+    if count.found + count.expired != total:
+        raise Failure(f"the snapshots in {folder} have changed during the restore")
+    return count
+
+
+def _end_of(key: Key) -> int | None:
+    """When a key expires. A hash also ends with its last field."""
+    _, value, expires_at, _, _ = key
+    if isinstance(value, HashValue) and len(fields := value.expiries()) == len(value):
+        last = max(fields.values())
+        return min(last, expires_at or last)
+    return expires_at

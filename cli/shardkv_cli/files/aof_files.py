@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from shardkv_node.platforms import sync
 
+from shardkv.cluster.migration import slot_state
 from shardkv.engine.modules.tables import tables_with
 from shardkv.persist.aof import manifest as manifests
 from shardkv.persist.aof.checking import Damage, FileCheck
@@ -36,6 +37,8 @@ class Report:
     timestamps: Sequence[tuple[int, int]] = ()
     untimed: Collection[int] = ()  #: see ``FileCheck``
     modified: int = 0  #: in Unix seconds
+    #: each packed ``SlotState`` among the commands, after an offset between the preceding timestamp and itself
+    slot_states: Sequence[tuple[int, bytes]] = ()
 
     def document(self) -> dict[str, Any]:
         """The report as a JSON document."""
@@ -84,7 +87,14 @@ def files_of(path: Path) -> list[Path]:
 
 def examine(path: Path, *, last: bool, any_command: bool = False) -> Report:
     """Read a file to its end. ``any_command``: one of a module is no damage. Raises Failure."""
-    check = FileCheck() if any_command else FileCheck(refuses)
+    slot_states: list[tuple[int, bytes]] = []
+
+    def inspect(words: list[bytes]) -> str | None:
+        if words[0] == b"REPLCONF" and words[3:-1] == [slot_state.FIELD]:
+            slot_states.append((check.sound, words[-1]))
+        return None if any_command else refuses(words)
+
+    check = FileCheck(inspect)
     try:
         with path.open("rb") as file:
             while chunk := file.read(CHUNK):
@@ -106,6 +116,7 @@ def examine(path: Path, *, last: bool, any_command: bool = False) -> Report:
         check.timestamps,
         check.untimed,
         modified,
+        slot_states,
     )
 
 

@@ -13,12 +13,17 @@ from typing import Any
 import click
 
 from shardkv.cluster import nodesconf
+from shardkv.cluster.migration.slot_state import SlotState
+from shardkv.cluster.nodes import ranges_of
+from shardkv.values.corruption import Malformed
 
 from ..cluster.change_options import confirmed, print_lines
+from ..cluster.view import show_ranges
 from ..exits import Failure
 from ..platforms import is_open
-from ..render import finish
+from ..render import finish, show
 from .aof_files import Report, cut, examine, files_of
+from .snapshot_contents import slot_state_of
 
 
 class BeforeTheLog(Failure):
@@ -57,8 +62,15 @@ def shown_time(seconds: int) -> str:
 def cuts_of(file: Path, seconds: int) -> list[Cut]:
     """What removes the commands after this second from a manifest's files, or from one file. Later files come first, so
     that an interruption leaves a valid AOF. Raises Failure."""
+    return _cuts_in(file, _reports_of(file), seconds)
+
+
+def _reports_of(file: Path) -> list[Report]:
     paths = files_of(file)
-    reports = [examine(path, last=path == paths[-1], any_command=True) for path in paths]
+    return [examine(path, last=path == paths[-1], any_command=True) for path in paths]
+
+
+def _cuts_in(file: Path, reports: Sequence[Report], seconds: int) -> list[Cut]:
     if not reports:
         raise Failure(f"{file} lists no files")
     first = reports[0]
@@ -89,6 +101,22 @@ def cuts_of(file: Path, seconds: int) -> list[Cut]:
     return cuts
 
 
+def _moved_slots(reports: Sequence[Report], cuts: Sequence[Cut]) -> int | None:
+    """The bitmap of the slots that a shard has gained or lost in the part of its AOF that is cut off. None if the AOF
+    records no slots. Raises Failure."""
+    lengths = {one.report.path: one.length for one in cuts}
+    then = now = slot_state_of(reports[0].path) if reports[0].snapshot else None
+    for report in reports:
+        for offset, packed in report.slot_states:
+            try:
+                now = SlotState.unpack(packed)
+            except Malformed as malformed:
+                raise Failure(f"{report.path}: {malformed}") from None
+            if offset < lengths.get(report.path, report.size):
+                then = now
+    return None if now is None else now.slots ^ (then.slots if then else 0)
+
+
 def refuse_running(file: Path) -> None:
     """Raise Failure if a node seems to use this AOF: it holds the lock of its nodes.conf, or has a file of it open."""
     in_use = False
@@ -110,8 +138,11 @@ def _is_of_replica(manifest: Path) -> bool:
     return view is not None and view.me.is_replica
 
 
-def restore_folders(folders: Sequence[Path], seconds: int, *, yes: bool, dry_run: bool, as_json: bool) -> None:
-    """Truncate every AOF below these folders, after all have been checked. Raises Failure."""
+def restore_folders(
+    folders: Sequence[Path], seconds: int, *, yes: bool, dry_run: bool, as_json: bool, partial: bool = False
+) -> None:
+    """Truncate every AOF below these folders, after all have been checked. ``partial``: also if slots have moved since.
+    Raises Failure."""
     manifests: dict[Path, None] = {}
     for folder in folders:
         found = sorted(path for path in folder.resolve().rglob("*.manifest") if not path.name.startswith("temp-"))
@@ -119,10 +150,12 @@ def restore_folders(folders: Sequence[Path], seconds: int, *, yes: bool, dry_run
             raise Failure(f"there is no AOF (*.manifest) below {folder}")
         manifests |= dict.fromkeys(found)
     cuts: list[Cut] = []
+    moved = 0
     for manifest in manifests:
         refuse_running(manifest)
+        reports = _reports_of(manifest)
         try:
-            cuts += cuts_of(manifest, seconds)
+            its_cuts = _cuts_in(manifest, reports, seconds)
         except BeforeTheLog as refusal:
             if not _is_of_replica(manifest):
                 raise
@@ -130,6 +163,19 @@ def restore_folders(folders: Sequence[Path], seconds: int, *, yes: bool, dry_run
                 f"{refusal.message}. It is a replica's: move {manifest.parent} and the replica's snapshot out of the "
                 "folder, and it will copy its primary (nothing was changed)"
             ) from None
+        cuts += its_cuts
+        slots = _moved_slots(reports, its_cuts)
+        moved |= slots or 0
+        if slots is None and its_cuts and (manifest.parent.parent / "nodes.conf").exists():
+            show(f"Warning: {manifest} records no slots. If any have moved since, their keys can be lost.", err=True)
+    if moved:
+        loss = (
+            f"slots {show_ranges(ranges_of(moved))} have moved since {shown_time(seconds)}, and going back can lose "
+            "their keys"
+        )
+        if not partial:
+            raise Failure(f"{loss}: choose a later time, or accept that with --partial (nothing was changed)")
+        show(f"Warning: {loss}.", err=True)
     print_lines(as_json, *(f"  {one.line()}" for one in cuts))
     if dry_run:
         finish("restore", "planned", as_json, "Nothing was changed (--dry-run).", at=seconds, files=len(cuts))
@@ -138,4 +184,11 @@ def restore_folders(folders: Sequence[Path], seconds: int, *, yes: bool, dry_run
         confirmed(f"Remove the writes after {shown_time(seconds)} from {len(cuts)} file(s)?", yes=yes)
     done = [one.apply() for one in cuts]
     line = f"{len(manifests)} AOF(s) end at {shown_time(seconds)}. Start the nodes with appendonly yes."
-    finish("restore", "done", as_json, line + " The originals are kept as *.backup." * bool(done), at=seconds, cut=done)
+    finish(
+        "restore",
+        "partial" if moved else "done",
+        as_json,
+        line + " The originals are kept as *.backup." * bool(done),
+        at=seconds,
+        cut=done,
+    )
