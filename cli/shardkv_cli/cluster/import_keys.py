@@ -16,15 +16,18 @@ from shardkv.keyspace.slots import key_slot
 
 from ..access import Access, tls_context
 from ..address import USUAL_PORT, Address, Place, address_word, name_place, place_word
-from ..client import connect
+from ..client import Client, connect
 from ..exits import Failure, run
 from ..live.command import ImportOptions, import_live
+from ..live.servers import page_in
 from ..module_data import requests_of_server
 from ..numbers import FloatRange
 from ..render import Progress, errors_as_json, finish, show
-from .change_options import changing_options, confirmed, look, primaries_of
+from .change_options import changing_options, confirmed, primaries_of
+from .key_count import KeyCount, time_of
 from .migration.by_key import MIGRATE_TIMEOUT_MS
 from .migration.plan import slots_of
+from .owners import survey_owners
 from .restore import define
 from .survey import NodeReport, Survey
 from .view import keys_in, parse_info
@@ -83,7 +86,12 @@ def resolve_roles(command: Callable[..., R]) -> Callable[..., R]:
 @click.option("--from-cert", type=FILE, metavar="FILE", help="Client certificate for the source.")
 @click.option("--from-key", type=FILE, metavar="FILE", help="Its key.")
 @click.option("--copy", is_flag=True, help="With --from: keep the keys on the source too.")
-@click.option("--replace", is_flag=True, help="Overwrite existing keys.")
+@click.option(
+    "--replace",
+    is_flag=True,
+    help="Overwrite existing keys. With a URL, also delete those that the source lacks, if the import has copied them "
+    "or began with an empty target.",
+)
 @click.option(
     "--to",
     type=address_word,
@@ -169,7 +177,7 @@ def migrate_all(
 ) -> None:
     """Migrate a standalone server's keys into a cluster. Raises Failure."""
     with errors_as_json(as_json, command="import", result="failed"):
-        seen = run(lambda: look(address, access))
+        seen = run(lambda: survey_owners(address, access))
         heads = primaries_of(seen)
         owners = {slot: node for node in heads for slot in slots_of(node)}
 
@@ -214,7 +222,7 @@ async def bring(
     *,
     quiet: bool,
 ) -> int:
-    """Scan the source's keys and migrate them, grouped by owner. Raises Failure."""
+    """Scan the source's keys, migrate them, and look them up on their owners. Raises Failure."""
     options = [*(["COPY"] if copy else []), *(["REPLACE"] if replace else [])]
     if access.password is not None:
         options += ["AUTH2", access.user, access.password] if access.user else ["AUTH", access.password]
@@ -222,19 +230,39 @@ async def bring(
     async with AsyncExitStack() as stack:
         client = await stack.enter_async_context(connect(source, outside))
         progress = stack.enter_context(Progress(quiet=quiet))
+        places = {node.address for node in owners.values()}
+        targets = {place: await stack.enter_async_context(connect(place, access)) for place in places}
+        evicted = {target: await _evicted_keys(target) for target in targets.values()}
         while True:
-            page = await client.ask("SCAN", cursor, "COUNT", SCAN_COUNT)
-            assert isinstance(page, list)
-            cursor, keys = page[0], page[1]  # type: ignore[assignment]  # as SCAN answers
-            groups: dict[str, list[bytes]] = defaultdict(list)
-            places = {str(node.address): node.address for node in owners.values()}
-            for key in keys:  # type: ignore[union-attr]  # the list of names
-                groups[str(owners[key_slot(key)].address)].append(key)  # type: ignore[arg-type]  # of a name
-            for name, group in groups.items():
-                place = (places[name].host, places[name].port)
-                await client.ask("MIGRATE", *place, "", 0, MIGRATE_TIMEOUT_MS, *options, "KEYS", *group)
+            cursor, names = page_in([await client.ask("SCAN", cursor, "COUNT", SCAN_COUNT)], 0, source)
+            groups: dict[Address, list[bytes]] = defaultdict(list)
+            for _, key in names:
+                groups[owners[key_slot(key)].address].append(key)
+            for place, group in groups.items():
+                await _migrate(client, targets[place], group, options)
                 brought += len(group)
+            for target, before in evicted.items():
+                if await _evicted_keys(target) > before:
+                    raise Failure(f"{target.address} has evicted keys during the import: raise its maxmemory")
             progress.update("Keys imported", min(brought, total), max(total, brought))
             if cursor == b"0":
                 break
+        if not copy and (left := keys_in(parse_info(await client.text("INFO", "keyspace")))):
+            raise Failure(f"{source} still has {left} key(s): stop its clients, and run the command again")
     return brought
+
+
+async def _migrate(source: Client, target: Client, keys: list[bytes], options: list[str]) -> None:
+    """Migrate keys. Raises Failure if the target then lacks one that has not expired."""
+    now = await time_of(target)
+    ttls = await source.many([("PTTL", key) for key in keys])
+    place = target.address
+    await source.ask("MIGRATE", place.host, place.port, "", 0, MIGRATE_TIMEOUT_MS, *options, "KEYS", *keys)
+    count = KeyCount()
+    for key, ttl in zip(keys, ttls, strict=True):
+        await count.expect(target, 0, key, now + ttl if isinstance(ttl, int) and ttl != -1 else None)
+    await count.finish()
+
+
+async def _evicted_keys(node: Client) -> int:
+    return int(parse_info(await node.text("INFO", "stats")).get("evicted_keys", "0"))

@@ -15,5 +15,9 @@ or did not answer its change; if the command spans several target nodes; or if i
 no failure applies a change twice, and recovery rereads single keys instead of copying everything.
 
 The same two offsets make a comparison exact while clients write: ``shard_importer`` compares what the source had
-between them with what the target has there.
+between them with what the target has there. It compares all keys of both sides once, and from then on those that change
+(``rounds``). If a primary of the target restarts, fails over or changes its slots, all keys are compared again.
+
+A primary that gives slots away deletes their keys, and its stream does not say why. So before a deletion is forwarded,
+the primary is asked for the key. If it redirects because the slot has moved, the import stops.
 """

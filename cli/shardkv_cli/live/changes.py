@@ -13,6 +13,7 @@ from shardkv.engine.modules.tables import tables_with
 from shardkv.resp.parser import RequestParser
 from shardkv.resp.request_bytes import pack_request
 
+from ..files.rdb_walk import readable
 from ..module_data import DEFINITION_COMMANDS
 
 #: A position in a stream: an offset, and the database that is selected there.
@@ -29,7 +30,7 @@ class Treatment(Enum):
     AS_IT_IS = auto()
     READ_ANEW = auto()  #: reread the keys: the command's inputs may have expired on the target
     EVERYWHERE = auto()  #: functions and search indexes: every node has them
-    EMPTIES = auto()  #: FLUSHALL, FLUSHDB
+    EMPTIES = auto()  #: deletes keys without naming them, as FLUSHALL does
     TOO_MUCH = auto()  #: SWAPDB, which cannot be followed
 
 
@@ -40,8 +41,7 @@ _MADE_OF_OTHERS: Final = frozenset(
 )
 _TREATMENTS: Final = {
     **dict.fromkeys((b"FUNCTION", *DEFINITION_COMMANDS), Treatment.EVERYWHERE),
-    b"FLUSHALL": Treatment.EMPTIES,
-    b"FLUSHDB": Treatment.EMPTIES,
+    **dict.fromkeys((b"FLUSHALL", b"FLUSHDB", b"SFLUSH", b"TRIMSLOTS", b"CLUSTER"), Treatment.EMPTIES),
     b"SWAPDB": Treatment.TOO_MUCH,
 } | dict.fromkeys(_MADE_OF_OTHERS, Treatment.READ_ANEW)
 #: Commands that change no data.
@@ -60,6 +60,11 @@ class Change:
     steps: list[Step]
     names: list[Name]
     treatment: Treatment = Treatment.AS_IT_IS
+
+
+def shown(name: Name) -> str:
+    """A key for a message."""
+    return f"'{readable(name[1][:100])}'" + (f" of database {name[0]}" if name[0] else "")
 
 
 class UnsupportedChange(Exception):
@@ -107,6 +112,8 @@ class Cutter:
         elif name == b"EXEC":
             steps, self._transaction = self._transaction or [], None
             changes += self._changes(steps)
+        elif name == b"CLUSTER" and b"".join(words[1:2]).upper() == b"SYNCSLOTS":
+            pass  # Redis and Valkey tell their replicas how far a migration has come
         elif name in _NO_CHANGE:
             self.ack_wanted = self.ack_wanted or words[1:2] == [b"GETACK"]
         elif self._transaction is not None:
@@ -125,7 +132,7 @@ class Cutter:
                 return [Change((self.offset, self.database), self._read, [step], names_of(step)) for step in steps]
         for step in steps:
             treatment = _rule(step[1][0]).treatment
-            names = names_of(step)
+            names = [] if treatment is Treatment.EMPTIES else names_of(step)
             if found and found[-1].treatment is treatment is Treatment.AS_IT_IS:
                 found[-1].steps.append(step)
                 found[-1].names += names
@@ -165,6 +172,7 @@ def _rule(spelling: bytes) -> Rule:
             and command.simple_range
             and (command.first, command.last) == (1, 1)
             and name not in _NO_CHANGE
+            and name != b"MOVE"
         )
         rule = Rule(name, command, treatment, usual)
         if len(_rules) < _SPELLINGS_MAX:
@@ -183,13 +191,34 @@ def parts_of(step: Step) -> list[Step]:
     return [step]
 
 
+def deleted_by(change: Change) -> list[Name]:
+    """The keys that a change deletes with the commands that a slot migration uses too."""
+    return [
+        (database, key)
+        for database, words in change.steps
+        if words[0].upper() in (b"DEL", b"UNLINK")
+        for key in words[1:]
+    ]
+
+
+def _in_other_database(words: list[bytes]) -> list[Name]:
+    """The key that MOVE, or COPY with DB, writes."""
+    name = _rule(words[0]).name
+    if name == b"MOVE":
+        return [(int(number), words[1]) for number in words[2:3] if number.isdigit()]
+    if name == b"COPY":
+        return [(int(number), words[2]) for number in words[3:] if number.isdigit()][-1:]
+    return []
+
+
 def written_by(step: Step) -> list[Name]:
     """The keys that a request may have changed."""
     database, words = step
     command = _rule(words[0]).command
     if command is not None and command.subcommands and len(words) > 1:
         command = command.subcommands.get(words[1].lower())
-    return [(database, words[at]) for at, need in keys_of(command, words) if need & WRITE] if command else []
+    written = [(database, words[at]) for at, need in keys_of(command, words) if need & WRITE] if command else []
+    return written + _in_other_database(words)
 
 
 def names_of(step: Step) -> list[Name]:
@@ -199,11 +228,9 @@ def names_of(step: Step) -> list[Name]:
     if command is not None and command.subcommands and len(words) > 1:
         command = command.subcommands.get(words[1].lower())
     if command is None or len(words) < command.fewest:
-        shown = b" ".join(words[:2])[:64].decode("utf-8", "backslashreplace")
-        raise UnsupportedChange(f"the source replicated an unknown command: {shown}")
-    if command.name == "trimslots":
-        raise UnsupportedChange("slots of the source moved during the copy: run the import again after resharding")
-    return [(database, words[at]) for at in command.key_positions(words)]
+        text = b" ".join(words[:2])[:64].decode("utf-8", "backslashreplace")
+        raise UnsupportedChange(f"the source replicated an unknown command: {text}")
+    return [(database, words[at]) for at in command.key_positions(words)] + _in_other_database(words)
 
 
 Way = Treatment  #: its name before 0.5.0 (9e05262b)

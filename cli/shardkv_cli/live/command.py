@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -10,10 +12,11 @@ from ..access import Access
 from ..address import Address
 from ..cluster.change_options import confirmed, print_lines
 from ..exits import Failure, run
-from ..render import finish
+from ..render import finish, show
 from .display import Display
 from .feed import Feed
 from .following import Following, ImportProgress
+from .imported_keys import AllKeys, ImportedKeys, record_path
 from .plan import ImportPlan, plan_import
 from .position import locked, usual_path
 from .servers import reach
@@ -40,7 +43,7 @@ class ImportOptions:
 def import_live(source: Address, outside: Access, to: Address, access: Access, options: ImportOptions) -> None:
     """Copy a server or cluster into another one, and follow it. Raises Failure."""
     access, outside = _with_long_timeout(access), _with_long_timeout(outside)
-    path = options.position or usual_path(to)
+    path = options.position or run(lambda: _usual_position(to, access))
     plan = run(lambda: plan_import(source, outside, to, access, path, replace=options.replace))
     print_lines(options.as_json, *_described(plan, source, to))
     if options.dry_run:
@@ -50,10 +53,16 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
     display = Display(plan.total, quiet=options.as_json)
 
     async def go() -> Following:
-        carriers = await _importers(plan, outside, access, replace=options.replace)
+        imported = AllKeys() if plan.position.alone else ImportedKeys(record_path(path))
+        if plan.continues:
+            imported.load()
+        else:
+            imported.complete()
+        carriers = await _importers(plan, outside, access, imported, replace=options.replace)
         following = Following(carriers, outside, plan.position, path, display.update)
 
         def in_step(seen: ImportProgress) -> None:
+            imported.complete()
             display.in_step(_moment(seen, source, to, options), follows=not options.wait and options.hold is None)
 
         await following.run(wait=options.wait, hold=options.hold, in_step=in_step)
@@ -68,16 +77,27 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
         lock.release()
 
 
+async def _usual_position(to: Address, access: Access) -> Path:
+    """The default position file. An earlier run may have named another node of the target. Raises Failure."""
+    places = [to]
+    with suppress(Failure):  # planning reports it
+        places += (await reach(to, access)).members
+    return next(filter(os.path.exists, map(usual_path, places)), usual_path(to))
+
+
 def _conclude(following: Following, source: Address, to: Address, path: Path, options: ImportOptions) -> None:
     """Print the outcome. Raises Failure if the target is incomplete."""
     standing = following.standing
-    complete = following.held if options.hold is not None else standing is not None and standing.in_step
+    complete = following.held if options.hold is not None else following.verified
     if standing is None or not complete:
         raise Failure(f"interrupted: {to} does not have everything yet; the same command resumes from here")
+    show(*(f"Warning: {warning}." for warning in following.warnings), err=True)
     if following.held:
         path.unlink(missing_ok=True)  # a later import starts from scratch
+        record_path(path).unlink(missing_ok=True)
         line = (
-            f"Nothing is missing. {source} has paused writes for {options.hold:g} s: switch the clients to {to} now. "
+            f"Nothing is missing. {source} has paused writes for {options.hold:g} s, of which "
+            f"{following.pause_left:.1f} are left: switch the clients to {to} now. "
             "Stop the source within that time, or it acknowledges the writes that wait there, and they are lost."
         )
     else:
@@ -115,8 +135,8 @@ def _question(plan: ImportPlan, source: Address, to: Address) -> str:
         return f"Resume the import into {to}?"
     if not plan.there:
         return f"Copy everything into {to}, and follow {source}?"
-    if plan.position.alone:
-        return f"Copy everything again into {to}, overwriting what an interrupted import has left there?"
+    if plan.continues:
+        return f"Copy everything again into {to}, overwriting its keys, and deleting those that {source} no longer has?"
     return f"Copy everything into {to}, overwriting keys of the same names there, and follow {source}?"
 
 
@@ -135,7 +155,7 @@ def _moment(seen: ImportProgress, source: Address, to: Address, options: ImportO
 
 
 async def _importers(
-    plan: ImportPlan, outside: Access, access: Access, *, replace: bool
+    plan: ImportPlan, outside: Access, access: Access, imported: ImportedKeys, *, replace: bool
 ) -> list[tuple[Shard, ShardImporter]]:
     """One for each primary of the source, each with connections of its own."""
     position = plan.position
@@ -150,6 +170,7 @@ async def _importers(
             shard.scope,
             alone=position.alone,
             place=(part.offset, part.database) if part else None,
+            imported=imported,
         )
         carrier.guarded = position.followed and not replace
         carriers.append((shard, carrier))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from heapq import heappop, heappush
 from itertools import islice
 
@@ -18,7 +19,10 @@ class Doubts:
     def __len__(self) -> int:
         return len(self._since)
 
-    def __contains__(self, name: Name) -> bool:
+    def __iter__(self) -> Iterator[Name]:
+        return iter(self._since)
+
+    def __contains__(self, name: object) -> bool:
         return name in self._since
 
     @property

@@ -31,6 +31,7 @@ from ..access import Access
 from ..address import Address
 from ..client import open_stream, why
 from ..exits import Failure
+from .source import SlotsMoved
 
 RECEIVE: Final = 1 << 17
 #: The timeout for a silent primary, in seconds.
@@ -196,6 +197,8 @@ class Feed:
             with trio.fail_after(self._access.timeout):
                 self.address = await self._find()
                 self._stream = await open_stream(self.address, self._access)
+        except SlotsMoved:
+            raise
         except (OSError, trio.BrokenResourceError, trio.TooSlowError, Failure) as error:
             text = error.message if isinstance(error, Failure) else why(error) or "no answer"
             return self._link.lost(trio.current_time(), text)

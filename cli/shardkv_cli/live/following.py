@@ -5,7 +5,7 @@ from __future__ import annotations
 import signal
 from collections import deque
 from collections.abc import Callable, Sequence
-from contextlib import AsyncExitStack, suppress
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from math import inf
@@ -15,13 +15,15 @@ from typing import Final
 import trio
 
 from ..access import Access
-from ..client import Client, connect, each
+from ..client import connect
 from ..exits import Failure
 from ..waiting import until
+from .functions import match_functions
+from .pausing import pausing
 from .position import Part, Position, write_position
 from .reading import place_in
 from .shard_importer import ShardImporter
-from .source import Shard, refuse_watched
+from .source import Shard
 
 LOOK_SECONDS: Final = 0.2
 SAVE_SECONDS: Final = 1.0
@@ -29,8 +31,11 @@ SAVE_SECONDS: Final = 1.0
 IN_STEP_SECONDS: Final = 3.0
 #: How much of the write pause must remain after the last writes have arrived.
 RESERVE: Final = 0.5
-#: The timeout for unpausing a primary. Otherwise its pause ends by itself.
-LET_GO_SECONDS: Final = 5.0
+#: The pause begins when a round of comparisons has taken less than this, or when the rounds no longer get shorter.
+SHORT_ROUND_SECONDS: Final = 0.25
+#: How long the last comparison may take after Ctrl-C.
+STOP_SECONDS: Final = 30.0
+POLL_SECONDS: Final = 0.01
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,6 +101,10 @@ class Following:
         self._show = show
         self.standing: ImportProgress | None = None
         self.held = False  #: the source's writes are paused, and the target has all of them
+        self.pause_left = 0.0  #: in seconds
+        self.verified = False  #: the run has ended with a comparison that found nothing
+        self.warnings: list[str] = []
+        self._following = False  #: a signal is the regular end of the run
 
     async def run(self, *, wait: bool, hold: float | None, in_step: Callable[[ImportProgress], None]) -> None:
         """Follow until cancelled; with ``wait``, until the target is in sync; with ``hold``, until it has the last
@@ -116,17 +125,24 @@ class Following:
                 in_step(standing)
                 if hold is not None:
                     await self._hold(hold)
-                elif not wait:
-                    await self._until(lambda _: False)
+                elif wait:
+                    await self._verify()
+                else:
+                    self._following = True
+                    await self._until(lambda _: not self._following)
+                    with trio.move_on_after(STOP_SECONDS):
+                        await self._verify()
                 nursery.cancel_scope.cancel()
             finally:
                 self.save()
 
     async def _stop_on_signal(self, scope: trio.CancelScope) -> None:
-        """Stop gracefully on a signal, so that the position is saved."""
+        """Stop gracefully on a signal, so that the position is saved. A second signal skips the last comparison."""
         with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals:
             async for _ in signals:
-                scope.cancel()
+                if not (self._following and all(gauge.carrier.feed.online for gauge in self._gauges)):
+                    scope.cancel()
+                self._following = False
 
     # ---- the position
 
@@ -188,37 +204,52 @@ class Following:
             whole=all(carrier.whole for carrier in carriers),
         )
 
-    # ---- the cutover
+    # ---- the last comparison, and the cutover
+
+    async def _compare_changes(self, *, paused: bool = False) -> float:
+        """Wait until all writes so far have been compared, and return the seconds that it took. Raises Failure."""
+        began, carriers = trio.current_time(), [gauge.carrier for gauge in self._gauges]
+        while [carrier for carrier in carriers if not carrier.has_compared(began)]:
+            if paused and not all(carrier.whole for carrier in carriers):
+                raise Failure("the target has failed over or moved slots, so all keys must be compared again")
+            await trio.sleep(POLL_SECONDS)
+        return trio.current_time() - began
+
+    async def _verify(self, *, paused: bool = False) -> None:
+        """Compare the latest writes and the functions. Raises Failure."""
+        await self._compare_changes(paused=paused)
+        sources, target = [gauge.shard.address for gauge in self._gauges], self._gauges[0].carrier.target
+        self.warnings += await match_functions(sources, self._access, target.places, target.access)
+        if kept := sum(gauge.carrier.kept for gauge in self._gauges):
+            self.warnings.append(f"the target keeps {kept} key(s) that the source lacks, because they count as its own")
+        self.standing, self.verified = self._sum(), True
 
     async def _hold(self, seconds: float) -> None:
-        """Pause the source's writes and wait for the last ones. On Failure the pause is lifted."""
-        async with AsyncExitStack() as stack:
-            clients = []
-            for gauge in self._gauges:
-                address = gauge.carrier.feed.address
-                assert address is not None
-                clients.append(await stack.enter_async_context(connect(address, self._access)))
-            try:
+        """Pause the source's writes and compare the last ones. On Failure the pause is lifted."""
+        try:
+            await self._compare_changes()  # it also finds a new primary
+            async with pausing(self._access) as pause:
+                await pause.connect({gauge.shard.address: gauge.shard.slots for gauge in self._gauges})
+                before = inf
+                while SHORT_ROUND_SECONDS < (took := await self._compare_changes()) < before:
+                    before = took
                 with trio.fail_after(max(seconds - RESERVE, seconds / 2)):
-                    for client in clients:
-                        if "role:slave" in await client.text("INFO", "replication"):
-                            raise Failure(f"{client.address} is a replica: writes can only be paused on its primary")
-                        await refuse_watched(client)
-                    for client in clients:
-                        await client.ask("CLIENT", "PAUSE", int(seconds * 1000), "WRITE")
-                    for gauge, client in zip(self._gauges, clients, strict=True):
-                        _, last = place_in(await client.ask("INFO", "replication"), client.address)
-                        await until("the last writes have arrived", partial(gauge.carrier.has, last), inf)
-                self.held = True
-            except (trio.TooSlowError, Failure) as error:
-                reason = error.message if isinstance(error, Failure) else "the last writes took too long to arrive"
-                raise Failure(f"{reason}; writes on the source have resumed, and no cutover took place") from None
-            finally:
-                if not self.held:
-                    await _unpause(clients)
-
-
-async def _unpause(clients: Sequence[Client]) -> None:
-    """Unpause the source's writes, even during cancellation."""
-    with trio.CancelScope(shield=True, deadline=trio.current_time() + LET_GO_SECONDS):
-        await each(clients, lambda client: client.call("CLIENT", "UNPAUSE"))
+                    await pause.begin(seconds)
+                    await self._verify(paused=True)
+                    await pause.extend()
+                    for gauge, last in zip(self._gauges, await pause.offsets(), strict=True):
+                        await until("the stream has ended", partial(gauge.carrier.has, last), inf)
+                if any(gauge.carrier.has_changes for gauge in self._gauges):
+                    raise Failure("keys have changed during the pause")
+                self.pause_left = pause.ends_at - trio.current_time()
+                if self.pause_left <= 0:
+                    raise trio.TooSlowError
+                self.warnings += pause.warnings
+                self.held = pause.is_complete = True
+        except (trio.TooSlowError, Failure) as error:
+            reason = (
+                error.message
+                if isinstance(error, Failure)
+                else "the last writes took too long to arrive and be compared"
+            )
+            raise Failure(f"{reason}; writes on the source have resumed, and no cutover took place") from None

@@ -19,12 +19,13 @@ from .source import Source, examine
 
 @dataclass(frozen=True, slots=True)
 class ImportPlan:
-    """``there``: how many keys the target has."""
+    """``there``: how many keys the target has. ``continues``: an earlier run from the same source has written to it."""
 
     source: Source
     target: Servers
     position: Position
     there: int
+    continues: bool = False
 
     @property
     def resumed(self) -> bool:
@@ -55,18 +56,30 @@ async def plan_import(
     there = await _contents(target, access, max(seen.keys, default=0))
     if there.runs & seen.runs:
         raise Failure(f"{source} and {to} are the same server (nothing was changed)")
-    earlier = read_position(path, to)
+    earlier = read_position(path, to, target.members)
     if earlier is not None and _fits(earlier, seen):
-        return ImportPlan(seen, target, earlier, there.keys)
+        return ImportPlan(seen, target, earlier, there.keys, continues=True)
+    if earlier is not None and not _is_from(earlier, source, seen):
+        earlier = None
+    alone = earlier is not None and earlier.alone
     # An interrupted run may have left some of the source's keys, which no client can depend on yet.
-    begun = earlier is not None and earlier.source == str(source) and earlier.alone and not earlier.followed
+    begun = earlier is not None and alone and not earlier.followed
     if (there.keys or there.functions) and not (begun or replace):
         what = f"{there.keys} key(s)" if there.keys else "functions"
         raise Failure(
             f"{to} has {what} already (nothing was changed); with --replace the data of {source} overwrites entries "
-            "of the same name"
+            "of the same name" + (", and keys that it no longer has are deleted" if earlier else "")
         )
-    return ImportPlan(seen, target, Position(str(source), str(to), begun or not there.keys, False, ()), there.keys)
+    position = Position(str(source), str(to), alone or not there.keys, False, ())
+    return ImportPlan(seen, target, position, there.keys, continues=earlier is not None)
+
+
+def _is_from(earlier: Position, source: Address, seen: Source) -> bool:
+    """Whether an earlier run had the same source, although it may have named another of its nodes."""
+    histories = {history for shard in seen.shards for history in shard.histories}
+    return earlier.source in map(str, (source, *seen.shards[0].known)) or any(
+        part.history in histories for part in earlier.parts
+    )
 
 
 def _fits(earlier: Position, seen: Source) -> bool:

@@ -52,8 +52,9 @@ def usual_path(target: Address) -> Path:
         raise Failure("there is no home directory for the position: name a file with --position") from None
 
 
-def read_position(path: Path, target: Address) -> Position | None:
-    """An earlier run's position, or None. Raises Failure for an invalid file."""
+def read_position(path: Path, target: Address, members: Sequence[Address] = ()) -> Position | None:
+    """An earlier run's position, or None. It may have named another of the target's ``members``. Raises Failure for
+    an invalid file."""
     try:
         document = json.loads(path.read_bytes())
         parts = [
@@ -69,7 +70,7 @@ def read_position(path: Path, target: Address) -> Position | None:
         raise Failure(
             f"{path} is not the position of an import; delete it, or name another file with --position"
         ) from None
-    return position if position.target == str(target) else None
+    return position if position.target in map(str, (target, *members)) else None
 
 
 def _no_place(path: Path, error: OSError) -> Failure:

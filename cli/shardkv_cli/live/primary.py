@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final
+from typing import Final, NoReturn
 
 import trio
 
@@ -11,13 +11,26 @@ from shardkv.keyspace.slots import key_slot
 
 from ..access import Access
 from ..client import Reply
+from ..cluster.view import parse_nodes
 from ..exits import Failure
 from .changes import Name, Step
 from .feed import PATIENCE, PAUSE, Feed
-from .reading import Value, place_in, steps_for, values_in
-from .servers import Answer, RequestBatch, Servers, error_in, is_temporary
+from .reading import GONE, Value, place_in, steps_for, values_in
+from .servers import (
+    SCAN_COUNT,
+    Answer,
+    RequestBatch,
+    Servers,
+    error_in,
+    is_temporary,
+    keys_by_database,
+    page_in,
+    text_of,
+)
+from .source import owner_in
 
 _INFO: Final[Step] = (0, [b"INFO", b"replication"])
+_NODES: Final[Step] = (0, [b"CLUSTER", b"NODES"])
 
 
 class SourceChanged(Exception):
@@ -26,54 +39,82 @@ class SourceChanged(Exception):
 
 class Primary:
     """The primary that a feed follows. ``clustered``: its keys have slots, and those of several can't be read
-    together."""
+    together. ``scope``: its slots. The methods raise SourceChanged, and Failure if a retry is of no use."""
 
-    def __init__(self, feed: Feed, access: Access, *, clustered: bool) -> None:
+    def __init__(self, feed: Feed, access: Access, *, clustered: bool, scope: frozenset[int] | None = None) -> None:
         self._feed = feed
         self._access = access
         self._clustered = clustered
         self._server: Servers | None = None
-        self._redirected_since: float | None = None
+        self._scope = scope
+        self._trouble_since: float | None = None
 
-    async def ask(self, step: Step) -> list[Reply]:
-        """Its reply, the only one in the list. Raises as ``_sound`` does."""
+    async def ask(self, *steps: Step) -> list[Reply]:
+        """Its replies."""
+        return await self._sound(await self.call(*steps))
+
+    async def call(self, *steps: Step) -> Answer:
+        """Its replies, even if they are errors."""
         server = await self._found()
-        (answer,) = await server.send([RequestBatch(None, [step])])
-        return await self._sound(answer)
+        return await server.send_to(server.address, steps)
 
     async def offset(self) -> int:
-        """Its replication offset. Raises SourceChanged."""
+        """Its replication offset."""
         (info,) = await self.ask(_INFO)
-        return place_in(info, self._feed.address)[1]
+        return await self._offset_in(info)
+
+    async def databases(self) -> list[int]:
+        """The databases in which it has keys."""
+        (info,) = await self.ask((0, [b"INFO", b"keyspace"]))
+        return sorted(keys_by_database(text_of(info)))
+
+    async def scan(self, cursor: bytes, database: int) -> tuple[bytes, list[Name]]:
+        """The next cursor, and a page of its keys."""
+        info, page = await self.ask(_INFO, (database, [b"SCAN", cursor, b"COUNT", b"%d" % SCAN_COUNT]))
+        await self._offset_in(info)
+        return page_in([page], database, self._feed.address)
+
+    async def lacking(self, names: Sequence[Name]) -> list[Name]:
+        """Those of these keys that do not exist. Raises SlotsMoved if another shard may have one."""
+        replies = await self.ask(*((database, [b"PEXPIRETIME", key]) for database, key in names))
+        return [name for name, reply in zip(names, replies, strict=True) if reply == GONE]
 
     async def read(self, names: Sequence[Name]) -> dict[Name, tuple[Value | None, int]]:
-        """The values of keys, each with the offset at which the primary had it. Raises SourceChanged."""
-        groups = self._groups(names)
-        parcels = [RequestBatch(None, [_INFO, *steps_for(group)], together=True) for group in groups]
+        """The values of keys, each with an offset. A value is valid unless its key has changed between that offset and
+        the highest one. The first key has the highest, so that a caller makes progress however often keys change."""
+        slot = key_slot(names[0][1])
+        early = [name for name in names if self._clustered and key_slot(name[1]) != slot]
+        last = [name for name in names if not self._clustered or key_slot(name[1]) == slot]
+        groups = [early, last] if early else [last]
+        parcels = [RequestBatch(None, [_INFO, *steps_for(group)], together=group is last) for group in groups]
         found: dict[Name, tuple[Value | None, int]] = {}
         server = await self._found()
         for group, answer in zip(groups, await server.send(parcels), strict=True):
             info, *replies = await self._sound(answer)
-            history, offset = place_in(info, self._feed.address)
-            if history != self._feed.history:
-                await self._feed.more(PAUSE)  # the primary or its replication id has changed
-                raise SourceChanged
+            offset = await self._offset_in(info)
             found.update((name, (value, offset)) for name, value in values_in(replies, group).items())
         return found
+
+    async def confirm_slots(self) -> None:
+        """Make sure that it still has exactly its slots, or follow its successor. Raises SlotsMoved."""
+        if self._scope is not None:
+            (nodes,) = await self.ask(_NODES)
+            owner = owner_in(parse_nodes(text_of(nodes)), self._scope)
+            if owner is None or not owner.myself:
+                if self._feed.online:
+                    await self._feed.reconnect()
+                await self._retry("it has lost its slots")
 
     async def aclose(self) -> None:
         """End the connection."""
         if self._server is not None:
             await self._server.aclose()
 
-    def _groups(self, names: Sequence[Name]) -> list[Sequence[Name]]:
-        """Keys that can be read at one moment: in a cluster those of one slot."""
-        if not self._clustered:
-            return [names]
-        groups: dict[int, list[Name]] = {}
-        for name in names:
-            groups.setdefault(key_slot(name[1]), []).append(name)
-        return list(groups.values())
+    async def _offset_in(self, info: Reply) -> int:
+        history, offset = place_in(info, self._feed.address)
+        if history != self._feed.history:
+            await self._retry("its replication id has changed")
+        return offset
 
     async def _found(self) -> Servers:
         """The connection to its current address."""
@@ -88,23 +129,22 @@ class Primary:
         """The primary's reply. Raises SourceChanged for a temporary error and Failure for a permanent one."""
         error = error_in(answer)
         if error.startswith(("MOVED", "ASK")):
-            await self._look_for_slots()
-            raise SourceChanged
-        self._redirected_since = None
+            await self.confirm_slots()
         if isinstance(answer, Failure) or is_temporary(answer):
-            await trio.sleep(PAUSE)
-            raise SourceChanged
+            await self._retry(error)
         if error:
             raise Failure(f"{self._feed.address} answered: {error}")
         return answer
 
-    async def _look_for_slots(self) -> None:
-        """After a redirect, follow the primary's successor. Raises Failure if none appears in time."""
+    def note_progress(self) -> None:
+        """The operation that had to be restarted has succeeded."""
+        self._trouble_since = None
+
+    async def _retry(self, reason: str) -> NoReturn:
+        """Wait briefly and raise SourceChanged. Raises Failure if the trouble has lasted too long."""
         now = trio.current_time()
-        self._redirected_since = self._redirected_since or now
-        if now - self._redirected_since > PATIENCE:
-            raise Failure(
-                "slots of the source moved during the copy: run the import again when resharding has finished"
-            )
-        await self._feed.reconnect()
+        self._trouble_since = self._trouble_since or now
+        if now - self._trouble_since > PATIENCE:
+            raise Failure(f"the source cannot be read at {self._feed.address}: {reason}")
         await trio.sleep(PAUSE)
+        raise SourceChanged

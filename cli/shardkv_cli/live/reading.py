@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import cache
-from typing import Final, NamedTuple
+from math import inf
+from typing import Any, Final, NamedTuple
 
 from shardkv.commands.server.digest import digest_value
 from shardkv.config import Config
@@ -13,6 +14,11 @@ from shardkv.keyspace.slots import SLOT_COUNT
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.packing import Packing
 from shardkv.persist.rdb.payload import dump_packed, load, unsealed
+from shardkv.values.hashes import HashValue
+from shardkv.values.lists import ListValue
+from shardkv.values.sets import SetValue
+from shardkv.values.streams.value import StreamValue
+from shardkv.values.zsets import ZSetValue
 
 from ..client import Reply
 from ..cluster.view import parse_info
@@ -57,8 +63,43 @@ def place_in(info: Reply, server: object) -> tuple[str, int]:
 
 
 def same(one: bytes, other: bytes) -> bool:
-    """Whether two payloads of DUMP hold the same value, however each server has packed it: their digests agree."""
-    return one[:-FOOTER] == other[:-FOOTER] or digest_of(one) == digest_of(other)
+    """Whether two payloads of DUMP hold the same value, however each server has packed it."""
+    return equal_at(0, Value(one, -1), Value(other, -1))
+
+
+def equal_at(time: float, one: Value | None, other: Value | None) -> bool:
+    """Whether two keys have the same value and expiry times at this Unix time in milliseconds. Raises Failure."""
+    if one and other and one.expires_at == other.expires_at and one.payload[:-FOOTER] == other.payload[:-FOOTER]:
+        return True
+    return _content_at(time, one) == _content_at(time, other)
+
+
+def _content_at(time: float, value: Value | None) -> object:
+    """What is compared of a key, or None if it has expired. The digest alone would leave out the expiry times of hash
+    fields, and consumer groups."""
+    if value is None or 0 <= value.expires_at <= time:
+        return None
+    held = _decoded(value.payload)
+    content: object
+    match held:
+        case HashValue():
+            ends = held.expiries()
+            content = {field: (text, ends.get(field)) for field, text in held.items() if ends.get(field, inf) > time}
+        case ListValue():
+            content = list(held)
+        case SetValue():
+            content = set(held)
+        case ZSetValue():
+            content = dict(held.items())
+        case StreamValue():
+            groups = {
+                name: (group.last_id, {id: delivery.owner.name for id, delivery in group.pending.items()})
+                for name, group in held.groups.items()
+            }
+            content = list(held.digest_items()), held.last_id, groups
+        case _:
+            content = digest_value(_NOWHERE, b"", held)
+    return (content, value.expires_at) if content else None
 
 
 @cache
@@ -73,11 +114,15 @@ def _with_built_in_types() -> Config:
 
 def digest_of(payload: bytes) -> bytes:
     """The DEBUG DIGEST-VALUE of a value without expiry. Raises Failure for one that cannot be read here."""
+    return digest_value(_NOWHERE, b"", _decoded(payload))
+
+
+def _decoded(payload: bytes) -> Any:
     body = unsealed(payload)
     try:
         if body is None:
             raise RdbFault(0, "a payload of another version")
-        return digest_value(_NOWHERE, b"", load(*body, _with_built_in_types()))
+        return load(*body, _with_built_in_types())
     except RdbFault as fault:
         raise Failure(f"a value of the source cannot be read: {fault}") from None
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Sequence
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass, field
 from typing import Final, TypeAlias
 
@@ -15,15 +15,20 @@ from shardkv.errors import ReplyError
 from ..access import Access
 from ..address import Address
 from ..client import Client, Reply, connect
-from ..cluster.change_options import look, primaries_of
+from ..cluster.change_options import primaries_of
 from ..cluster.migration.plan import slots_of
-from ..cluster.survey import Survey
+from ..cluster.owners import members_of, survey_owners
+from ..cluster.survey import NodeReport, Survey
 from ..cluster.view import key_counts, parse_info
 from ..exits import Failure
 from .changes import Name, Step
 
 #: Errors that a retry or another node can resolve.
-_PASSING: Final = frozenset(("MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "LOADING", "READONLY", "MASTERDOWN", "BUSY"))
+_PASSING: Final = frozenset(
+    ("MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "LOADING", "READONLY", "MASTERDOWN", "BUSY", "NOREPLICAS")
+)
+#: How long a node may take to list the cluster's nodes, before another one is asked.
+VIEW_SECONDS: Final = 5.0
 SCAN_COUNT: Final = 500
 #: Requests that are sent before their replies are read.
 PORTION: Final = 4000
@@ -74,11 +79,11 @@ def _of_transaction(replies: list[Reply], places: list[int]) -> Answer:
 
 @dataclass(slots=True)
 class _Line:
-    """A connection, its selected database, and the databases known to exist."""
+    """A connection, its selected database if that is certain, and the databases known to exist."""
 
     client: Client
     stack: AsyncExitStack
-    database: int = 0
+    database: int | None = 0
     databases: set[int] = field(default_factory=lambda: {0})
 
 
@@ -89,9 +94,10 @@ class Servers:
     address: Address
     access: Access
     clustered: bool
-    places: list[Address]  #: its primaries
+    places: list[Address]  #: its primaries with slots
     owners: dict[int, Address] = field(default_factory=dict)  #: by slot
     valkey: bool = field(default=False, kw_only=True)  #: it stores hashes with field expiry in Valkey's format
+    members: list[Address] = field(default_factory=list, kw_only=True)  #: all nodes of a cluster
     _lines: dict[Address, _Line] = field(default_factory=dict)
 
     async def send(self, parcels: Sequence[RequestBatch]) -> list[Answer]:
@@ -130,6 +136,8 @@ class Servers:
         line = await self._line(place)
         for database in {database for parcel in parcels for database, _ in parcel.steps} - line.databases:
             if isinstance(reply := await line.client.call("SELECT", database), ReplyError):
+                if is_temporary([reply]):
+                    raise Failure(f"{place} answered SELECT with: {reply.text}")
                 raise IncompatibleTarget(
                     f"{place} has no database {database}, in which the source has keys: {reply.text}"
                 )
@@ -138,17 +146,20 @@ class Servers:
         requests: list[Sequence[bytes]] = []
         wanted: list[list[int]] = []
         for parcel in parcels:
-            places = []
-            requests += [(b"MULTI",)] if parcel.together else []
+            places: list[int] = []
             for database, words in parcel.steps:
                 if database != line.database:
                     requests.append((b"SELECT", b"%d" % database))
                     line.database = database
+                if parcel.together and not places:
+                    requests.append((b"MULTI",))
                 places.append(len(requests))
                 requests.append(words)
             if parcel.together:
                 places.append(len(requests))
                 requests.append((b"EXEC",))
+                if any(database != line.database for database, _ in parcel.steps):
+                    line.database = None  # a transaction that is refused selects nothing
             wanted.append(places)
         replies = await line.client.many(requests, PORTION)
         return [
@@ -170,53 +181,58 @@ class Servers:
 
     async def everywhere(self, steps: Sequence[Step]) -> list[Answer]:
         """Send the same requests to every primary."""
-        answers: list[Answer] = []
-        for place in self.places:
-            try:
-                answers += await self._deliver(place, [RequestBatch(None, list(steps))])
-            except Failure as failure:
-                await self._drop(place)
-                answers.append(failure)
-        return answers
+        return [await self.send_to(place, steps) for place in self.places]
+
+    async def send_to(self, place: Address, steps: Sequence[Step]) -> Answer:
+        """Send requests to one primary."""
+        try:
+            (answer,) = await self._deliver(place, [RequestBatch(None, list(steps))])
+        except Failure as failure:
+            await self._drop(place)
+            return failure
+        return answer
 
     async def refresh_topology(self) -> None:
         """Refresh the slot map. The old one is kept if the cluster is unreachable."""
-        if not self.clustered:
-            return
-        for place in (self.address, *self.places):
-            try:
-                seen = await look(place, self.access, sound=False)
-            except Failure:
-                continue
-            self.learn(seen)
-            return
+        self.members = self.members[1:] + self.members[:1]  # the node that was asked last time may be cut off
+        for place in self.members:
+            with suppress(Failure), trio.move_on_after(VIEW_SECONDS):
+                view = await members_of(place, self.access)
+                if owners := tuple(NodeReport(line, line.address, view) for line in view if line.slots):
+                    self.learn(Survey(place, owners))
+                    return
 
     def learn(self, seen: Survey) -> None:
         """Set the slot map."""
         heads = primaries_of(seen)
-        self.places = [node.address for node in heads]
+        self.places = sorted(node.address for node in heads)
         self.owners = {slot: node.address for node in heads for slot in slots_of(node)}
+        members = [line.address for line in heads[0].view or ()]
+        if set(members) != set(self.members):
+            self.members = members
 
     async def databases_at(self, place: Address) -> list[int]:
         """The databases in which a primary has keys. Raises Failure."""
-        (answer,) = await self._deliver(place, [RequestBatch(None, [(0, [b"INFO", b"keyspace"])])])
+        answer = await self.send_to(place, [(0, [b"INFO", b"keyspace"])])
         if error := error_in(answer):
             raise Failure(f"{place} answered INFO with: {error}")
         assert isinstance(answer, list)
-        text = answer[0]
-        return sorted(keys_by_database(text.decode("utf-8", "replace") if isinstance(text, bytes) else ""))
+        return sorted(keys_by_database(text_of(answer[0])))
 
     async def scan(self, place: Address, cursor: bytes, database: int) -> tuple[bytes, list[Name]]:
         """A page of the keys that one primary has. Raises Failure."""
-        (answer,) = await self._deliver(
-            place, [RequestBatch(None, [(database, [b"SCAN", cursor, b"COUNT", b"%d" % SCAN_COUNT])])]
-        )
+        answer = await self.send_to(place, [(database, [b"SCAN", cursor, b"COUNT", b"%d" % SCAN_COUNT])])
         return page_in(answer, database, place)
 
     async def aclose(self) -> None:
         """End all connections."""
         for place in list(self._lines):
             await self._drop(place)
+
+
+def text_of(reply: Reply) -> str:
+    """The reply of INFO or CLUSTER NODES."""
+    return reply.decode("utf-8", "replace") if isinstance(reply, bytes) else ""
 
 
 def page_in(answer: Answer, database: int, place: object) -> tuple[bytes, list[Name]]:
@@ -235,7 +251,7 @@ async def reach(address: Address, access: Access) -> Servers:
     target = Servers(address, access, facts.get("cluster_enabled") == "1", [address])
     target.valkey = "valkey_version" in facts
     if target.clustered:
-        target.learn(await look(address, access))
+        target.learn(await survey_owners(address, access))
     elif facts.get("role") == "slave":
         raise Failure(f"{address} is a replica: import into its primary (nothing was changed)")
     return target

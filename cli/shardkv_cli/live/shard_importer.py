@@ -13,13 +13,17 @@ from shardkv.keyspace.slots import key_slot
 from ..access import Access
 from ..exits import Failure
 from ..module_data import requests_for
-from .changes import Change, Cutter, Name, Place, Treatment, UnsupportedChange, written_by
+from .changes import Change, Cutter, Name, Place, Treatment, UnsupportedChange, deleted_by, shown, written_by
+from .compaction_rules import refuse_losing_rules
 from .doubts import Doubts
 from .feed import PAUSE, Feed, Snapshot
+from .imported_keys import AllKeys, ImportedKeys
+from .key_scan import KeyScan
 from .primary import Primary, SourceChanged
-from .reading import Value, repacked, same, steps_for, values_in
-from .sending import agrees, batch_of, writing
-from .servers import PORTION, RequestBatch, Servers, error_in, is_temporary, keys_by_database, page_in
+from .reading import Value, equal_at
+from .rounds import Rounds
+from .sending import agrees, batch_of
+from .servers import PORTION, RequestBatch, Servers, is_temporary
 from .snapshot import Restores
 from .target import Target
 
@@ -28,13 +32,13 @@ PORTION_BYTES: Final = 4 << 20
 #: The range of batch sizes for reading keys. Larger batches finish sooner but block the source longer.
 KEYS_READ: Final = range(20, 1001)
 READ_BYTES: Final = 4 << 20
-#: Keys that expire within this many milliseconds are not compared, since clocks differ.
+#: The milliseconds by which clocks may differ: a key that expires so soon may be gone on one side already.
 SOON: Final = 5000
 
 
 class ShardImporter:
     """``scope``: the primary's slots, None for a standalone server. ``alone``: the target holds only data from the
-    source. ``place``: where an earlier run stopped."""
+    source. ``place``: where an earlier run stopped. ``imported``: the keys that may be deleted on the target."""
 
     def __init__(
         self,
@@ -45,20 +49,23 @@ class ShardImporter:
         *,
         alone: bool,
         place: Place | None,
+        imported: ImportedKeys | None = None,
     ) -> None:
         self.feed = feed
         self.scope = scope
-        self.guarded = False  #: the target may be in use, so a new snapshot must not overwrite it
+        self.guarded = False  #: the target may be in use, so neither a snapshot nor a scan may remove its data
         self.copying = place is None  #: the snapshot is not restored yet
         self.copied = 0
         self.compared = 0
         self.differed = 0
+        self.kept = 0  #: the target's own keys
+        self.target = target
         self.whole = False  #: all was copied and compared
         self._target = Target(target)
-        self._primary = Primary(feed, access, clustered=scope is not None)
+        self._primary = Primary(feed, access, clustered=scope is not None, scope=scope)
         self._others: set[Name] = set()  #: the target's earlier keys that the source has not written yet
         self._alone = alone
-        self._mixed = place is not None and not alone
+        self._imported = imported or (AllKeys() if alone else ImportedKeys())
         self._cutter = Cutter(*place) if place is not None else None
         self._changes: deque[Change] = deque()
         self._under_way: list[Change] = []  #: sent to the target but not confirmed
@@ -68,7 +75,8 @@ class ShardImporter:
         self._resumes = place is not None  #: what came up to now may have been applied by an earlier run
         self._doubt_until = 0
         self._at_once = KEYS_READ[0] * 10
-        self._walk: deque[tuple[int, bytes]] | None = None  #: databases to be compared, each with SCAN's cursor
+        self._rounds = Rounds()
+        self._scan: KeyScan | None = None  #: while the running round compares all keys
 
     @property
     def offset(self) -> int:
@@ -93,6 +101,17 @@ class ShardImporter:
         """Whether the target has everything up to there."""
         return self.whole and not self._target.distrusted and self.offset >= offset
 
+    def has_compared(self, moment: float) -> bool:
+        """Whether all writes before this time of trio's clock have been compared. If not, that begins at once."""
+        self._rounds.wanted = moment
+        self.feed.news.set()
+        return self.whole and not self._target.distrusted and self._rounds.covered >= moment
+
+    @property
+    def has_changes(self) -> bool:
+        """Whether keys have changed since they were compared."""
+        return bool(self._rounds.changed or self._rounds.left or self._changes or self._doubts)
+
     async def run(self) -> None:
         """Until cancelled. Raises Failure."""
         try:
@@ -102,7 +121,8 @@ class ShardImporter:
                 except SourceChanged:
                     continue
                 except UnsupportedChange as error:
-                    raise Failure(str(error)) from None
+                    self._cutter = None  # a run that resumed would only meet the same command again
+                    raise Failure(f"{error}; run the import again, with --replace") from None
         finally:
             with trio.CancelScope(shield=True):
                 await self._target.servers.aclose()
@@ -112,58 +132,67 @@ class ShardImporter:
         if self.guarded and self.feed.snapshot is not None:  # leave it untaken: the old position is invalid now
             raise Failure(
                 f"{self.feed.address} cannot resume from the saved position, and a full copy would overwrite the "
-                "target's data. If the target is not in use yet, run the import again with --replace"
+                "target's data, and delete keys that the source lacks. If the "
+                "target is not in use yet, run the import again with --replace"
             )
         snapshot = self.feed.take_snapshot()
         if snapshot is not None:
             with snapshot.file:
                 await self._copy(snapshot)
+            self._primary.note_progress()
         if self._cutter is None or not self.feed.online:
             await trio.sleep(PAUSE / 4)
             return
         if self._resumes:
-            if self._mixed:
-                self._others = await self._target.names(self.scope)
+            if not self._alone:
+                self._others = {name for name in await self._target.names(self.scope) if name not in self._imported}
             self._doubt_until = await self._primary.offset()
             self._resumes = False
-        if self._target.distrusted:
-            self._target.distrusted, self.whole, self._walk = False, False, None
         self._pull()
         await self._advance()
         self.feed.acknowledge(self.offset)
         if self._doubts:
             await self._recopy()
-        if not self.whole and len(self._doubts) < KEYS_READ[-1]:
+        if self._target.distrusted or (self._scan is not None and self._scan.history != self.feed.history):
+            self._compare_all_again()
+        if self._rounds.is_due(trio.current_time()) and len(self._doubts) < KEYS_READ[-1]:
             await self._compare_on()
         elif not self._doubts:
             await self.feed.more(1.0)
+        self._primary.note_progress()
+
+    def _is_in_scope(self, name: Name) -> bool:
+        """A primary also has keys of other slots while it imports them, or until it has deleted them."""
+        return self.scope is None or key_slot(name[1]) in self.scope
 
     # ---- the snapshot
 
     async def _copy(self, snapshot: Snapshot) -> None:
-        self.copying, self.whole, self._walk, self._resumes = True, False, None, False
+        self.copying, self._resumes, self._doubt_until = True, False, 0
+        self._compare_all_again()
         self.copied = 0
         self._doubts.clear()
         self._changes.clear()
         self._later.clear()
         self._cutter = None
         before = await self._target.names(self.scope)
+        self._others = {name for name in before if name not in self._imported}
         restores = Restores(snapshot.file, valkey=self._target.servers.valkey)
         parcels: list[RequestBatch] = []
         size = 0
         for name, request in restores:
+            if not self._is_in_scope(name):
+                continue
             before.discard(name)
+            self._others.discard(name)
             parcels.append(RequestBatch(key_slot(name[1]), [(name[0], request)]))
             size += len(request[3])
             if len(parcels) >= PORTION or size >= PORTION_BYTES:
                 await self._restore(parcels, snapshot, restores)
                 parcels, size = [], 0
         await self._restore(parcels, snapshot, restores)
-        if self._alone:  # left by an earlier copy, and since deleted on the source
-            for name in before:
-                self._doubts.add(name, (snapshot.offset, restores.selected))
-        else:
-            self._others = {name for name in before if name not in self._doubts}
+        for name in before - self._others:  # left by an earlier copy, and since deleted on the source
+            self._doubts.add(name, (snapshot.offset, restores.selected))
         for code in restores.libraries:
             await self._target.everywhere((0, [b"FUNCTION", b"LOAD", b"REPLACE", code]))
         for request in requests_for(restores.module_data, replace=False):
@@ -174,6 +203,7 @@ class ShardImporter:
 
     async def _restore(self, parcels: list[RequestBatch], snapshot: Snapshot, restores: Restores) -> None:
         """Send the snapshot's keys. Keys that the stream changes meanwhile are in doubt."""
+        self._imported.add((database, words[1]) for parcel in parcels for database, words in parcel.steps)
         await self._target.send_with_retries(parcels)
         self.copied += len(parcels)
         if self._cutter is None:
@@ -199,9 +229,13 @@ class ShardImporter:
             self.feed.acknowledge(self.offset)
 
     async def _advance(self, until: int | None = None) -> None:
-        """Apply the received changes to the target, optionally only up to an offset."""
+        """Apply the received changes to the target, optionally only up to an offset. Raises SourceChanged."""
         sent = self._under_way = []
         changes = self._changes
+        if self.scope is not None:
+            deleted = [name for change in changes for name in deleted_by(change) if self._is_in_scope(name)]
+            if deleted:
+                await self._primary.lacking(deleted)  # this stops the import if they have moved to another shard
         while changes and (until is None or changes[0].end <= until):
             change = changes.popleft()
             for name in change.names:
@@ -209,6 +243,7 @@ class ShardImporter:
                     self._watched[name] = change.end
             if change.treatment is Treatment.AS_IT_IS and self._is_known(change):
                 sent.append(change)
+                self._rounds.changed.update(change.names)
                 if len(sent) >= PORTION:
                     await self._send(sent)
             elif change.treatment in (Treatment.AS_IT_IS, Treatment.READ_ANEW):
@@ -225,7 +260,7 @@ class ShardImporter:
         if change.end <= self._doubt_until:
             return False
         for name in change.names:
-            if name in self._doubts or name in self._others:
+            if name in self._doubts or name in self._others or not self._is_in_scope(name):
                 return False
         if not self._target.servers.clustered or len(change.names) == 1:
             return True
@@ -234,15 +269,17 @@ class ShardImporter:
     def _doubt(self, change: Change) -> None:
         """Mark the keys that a change wrote for rereading."""
         for step in change.steps:
-            for name in written_by(step):
+            for name in filter(self._is_in_scope, written_by(step)):
                 self._doubts.add(name, change.begin)
-                self._others.discard(name)
+                if not self._imported.is_complete:
+                    self._imported.add([name])
 
     async def _send(self, changes: list[Change]) -> None:
         """Apply changes on the target. Keys of failed or diverging changes, and of changes that depend on them, are in
         doubt."""
         if not changes:
             return
+        self._imported.add(name for change in changes for name in change.names)
         parcels = [batch_of(change) for change in changes]
         answers = await self._target.servers.send(parcels)
         troubled = False
@@ -264,50 +301,67 @@ class ShardImporter:
                 case Treatment.EMPTIES:
                     await self._doubt_everything(change)
                 case _:
-                    raise Failure("the source has swapped two databases (SWAPDB): run the import again, with --replace")
+                    raise UnsupportedChange("the source has swapped two databases (SWAPDB)")
 
     async def _doubt_everything(self, change: Change) -> None:
-        """After a flush on the source, mark all imported keys as in doubt. Raises Failure if they cannot be
+        """After a flush on the source, mark all imported keys as in doubt. Raises UnsupportedChange if they cannot be
         distinguished from the target's own."""
-        if self._mixed:
-            raise Failure(
-                "the source was flushed, and the target has both its own keys and those of an earlier run: "
-                "delete the unwanted ones, and run the import again with --replace"
+        if not self._imported.is_complete:
+            raise UnsupportedChange(
+                "the source was flushed, and the target has both its own keys and those of an earlier run, of which "
+                "you must delete the unwanted ones"
             )
-        for name in await self._target.names(self.scope) - self._others:
-            self._doubts.add(name, change.begin)
+        for name in await self._target.names(self.scope):
+            if name in self._imported:
+                self._doubts.add(name, change.begin)
 
     # ---- keys in doubt
 
     async def _read(self, names: list[Name]) -> dict[Name, Value | None]:
         """Read keys from the source and advance the target to the same offset. Keys that changed meanwhile are omitted.
         Raises SourceChanged."""
+        history = self.feed.history
         read = await self._primary.read(names)
-        high = max(offset for _, offset in read.values())
         self._watched = dict.fromkeys(names, 0)
+        await self._reach(history, max(offset for _, offset in read.values()))
+        changed, self._watched = self._watched, {}
+        values = {name: value for name, (value, offset) in read.items() if changed[name] <= offset}
+        self._adjust_batch(values)
+        self._imported.add(name for name, value in values.items() if value is not None)
+        for name in [name for name in values if name not in self._imported]:  # only the target may have it
+            self._settle(name, values.pop(name))
+        return values
+
+    async def _reach(self, history: str, offset: int) -> None:
+        """Advance the target to an offset of the source. Raises SourceChanged if a failover makes it meaningless."""
         assert self._cutter is not None
-        while self._cutter.offset < high:
+        while self._cutter.offset < offset and self.feed.history == history:
             await self.feed.more(PAUSE)
             self._pull()
-        await self._advance(high)
-        changed, self._watched = self._watched, {}
-        return {name: value for name, (value, offset) in read.items() if changed[name] <= offset}
+        if self.feed.history != history:
+            raise SourceChanged
+        await self._advance(offset)
 
     async def _recopy(self) -> None:
-        """Copy some of the keys in doubt from the source."""
+        """Copy some of the keys in doubt from the source, and compare them. Raises Failure if one still differs."""
         values = await self._read(self._doubts.first(self._at_once))
-        self._adjust_batch(values)
-        parcels = [RequestBatch(key_slot(name[1]), [writing(name, value)]) for name, value in values.items()]
-        answers = await self._target.servers.send(parcels)
-        for at, (name, value) in enumerate(values.items()):
-            if value is not None and error_in(answers[at]).startswith("ERR DUMP payload version"):
-                # the source is newer than the target
-                payload = repacked(value.payload, valkey=self._target.servers.valkey)
-                parcels[at].steps = [writing(name, value._replace(payload=payload))]
-                (answers[at],) = await self._target.servers.send([parcels[at]])
-            if not error_in(answers[at]):
-                self._doubts.settle(name)
-        await self._target.back_off(parcels, answers)
+        await refuse_losing_rules(values, self._primary, self.target)
+        for name, there in (await self._target.write(values)).items():
+            if not equal_at(time() * 1000 + SOON, values[name], there):
+                await self._target.confirm()  # it names eviction, if that is the cause
+                raise Failure(
+                    f"the key {shown(name)} differs on the target right after it was copied: another client writes to "
+                    "it, the target's clock is wrong, or the target cannot hold this value"
+                )
+            self._settle(name, values[name])
+
+    def _settle(self, name: Name, value: Value | None) -> None:
+        """Record that the target has a key as it should."""
+        if name in self._doubts:
+            self._doubts.settle(name)
+        if value is not None:
+            self._others.discard(name)
+        self._rounds.settle(name, exists=value is not None)
 
     def _adjust_batch(self, values: dict[Name, Value | None]) -> None:
         """Adjust the batch size for the next read."""
@@ -317,25 +371,36 @@ class ShardImporter:
 
     # ---- the comparison
 
+    def _compare_all_again(self) -> None:
+        self.whole, self._scan = False, None
+        self._rounds.reset()
+
     async def _compare_on(self) -> None:
-        """Compare the next few of the source's keys. Raises SourceChanged."""
-        if self._walk is None:
-            (text,) = await self._primary.ask((0, [b"INFO", b"keyspace"]))
-            databases = keys_by_database(text.decode() if isinstance(text, bytes) else "")
-            self._walk = deque((database, b"0") for database in databases)
+        """Take the next step of a round. Raises SourceChanged."""
+        rounds = self._rounds
+        if rounds.began is None:
+            await self._begin_round()
+        elif rounds.left:
+            if names := rounds.first(self._at_once, skipped=self._doubts):
+                await self._compare(names)
+        elif self._scan is not None and not self._scan.is_done:
+            await self._scan.step(rounds)
+        else:
+            await self._primary.confirm_slots()
+            if await self._target.confirm():
+                rounds.finish(trio.current_time())
+                self.kept = self._scan.kept if self._scan else self.kept
+                self.whole, self._scan = True, None
+
+    async def _begin_round(self) -> None:
+        began, history = trio.current_time(), self.feed.history
+        await self._reach(history, await self._primary.offset())
+        if not self.whole:
+            await self._target.trust()
+            self._scan = KeyScan(self._primary, self._target, self.scope, self._imported, history)
             self.compared = 0
-        if not self._walk:
-            self.whole, self._walk = True, None
-            return
-        database, cursor = self._walk[0]
-        answer = await self._primary.ask((database, [b"SCAN", cursor, b"COUNT", b"%d" % self._at_once]))
-        cursor, names = page_in(answer, database, self.feed.address)
-        while names:
-            portion, names = names[: self._at_once], names[self._at_once :]
-            await self._compare(portion)
-        self._walk.popleft()
-        if cursor != b"0":
-            self._walk.appendleft((database, cursor))
+        self._rounds.changed.update(self._doubts)
+        self._rounds.begin(began)
 
     def _now(self) -> Place:
         """The position up to which the target has everything."""
@@ -345,19 +410,19 @@ class ShardImporter:
     async def _compare(self, names: list[Name]) -> None:
         """Compare source and target at the same stream position. Raises SourceChanged."""
         values = await self._read(names)
-        self._adjust_batch(values)
-        certain = [(name, value) for name, value in values.items() if value is not None and name not in self._doubts]
-        parcels = [RequestBatch(key_slot(name[1]), steps_for([name])) for name, _ in certain]
-        soon = time() * 1000 + SOON
-        for (name, value), answer in zip(certain, await self._target.servers.send(parcels), strict=True):
-            if isinstance(answer, Failure) or error_in(answer):
-                self._target.distrusted = True
-                self._doubts.add(name, self._now())
-                continue
-            there = values_in(answer, [name])[name]
+        found = await self._target.read([name for name in values if name not in self._doubts])
+        now = time() * 1000
+        for name, there in found.items():
+            value = values[name]
             self.compared += 1
-            if 0 <= value.expires_at < soon:
+            if equal_at(now, value, there):
+                self._settle(name, value)
                 continue
-            if there is None or there.expires_at != value.expires_at or not same(value.payload, there.payload):
+            if not equal_at(now + SOON, value, there):
                 self.differed += 1
-                self._doubts.add(name, self._now())
+                if value is None and self.guarded and self._alone and self._rounds.is_unexplained(name):
+                    raise Failure(
+                        f"the target has the key {shown(name)}, which the source lacks. If the target is not in use "
+                        "yet, run the import again with --replace, which deletes such keys"
+                    )
+            self._doubts.add(name, self._now())

@@ -3,21 +3,45 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
+
+import trio
 
 from ..access import Access
 from ..address import Address
 from ..client import Client, connect
-from ..cluster.change_options import look, primaries_of
-from ..cluster.survey import survey
-from ..cluster.view import parse_info
+from ..cluster.owners import members_of, survey_owners
+from ..cluster.view import NodeLine, parse_info, show_ranges, to_ranges
 from ..exits import Failure
 from ..render import show
 from .position import Ranges
-from .servers import keys_by_database
+from .servers import VIEW_SECONDS, keys_by_database
 
 #: The first version that has PEXPIRETIME and always replicates scripts by their effects.
 OLDEST = (7, 0)
+
+
+class SlotsMoved(Failure):
+    """The source is being resharded, which an import cannot follow."""
+
+
+def _slots_in(ranges: Ranges) -> frozenset[int]:
+    return frozenset(slot for first, last in ranges for slot in range(first, last + 1))
+
+
+def owner_in(view: Sequence[NodeLine], slots: frozenset[int]) -> NodeLine | None:
+    """The primary that has exactly these slots, or None if they have no owner. Raises SlotsMoved."""
+    owner = max(view, key=lambda line: len(slots & _slots_in(line.slots)))
+    owned = _slots_in(owner.slots)
+    if slots.isdisjoint(owned):
+        return None
+    if moved := (slots ^ owned).union(slot for slot, _ in (*owner.migrating, *owner.importing)):
+        raise SlotsMoved(
+            f"slots {show_ranges(to_ranges(moved))} of the source have moved or are moving; the target keeps their "
+            "keys, but gets no more writes. When resharding has finished, run the import again with --replace"
+        )
+    return owner
 
 
 @dataclass(slots=True)
@@ -34,24 +58,22 @@ class Shard:
     @property
     def scope(self) -> frozenset[int] | None:
         """The slots one by one; None for a standalone server."""
-        if not self.slots:
-            return None
-        return frozenset(slot for first, last in self.slots for slot in range(first, last + 1))
+        return _slots_in(self.slots) or None
 
     async def find(self) -> Address:
         """The primary's current address. Raises Failure."""
         if not self.slots or not self._dialled:
             self._dialled = True
             return self.address
+        self.known = [*self.known[1:], self.known[0]]  # the node that was asked last time may be cut off
         for place in self.known:
-            try:
-                seen = await survey(place, self.access)
-            except Failure:
-                continue
-            for node in primaries_of(seen):
-                if "fail" not in node.line.flags and node.line.slots == self.slots:
-                    self.address = node.address
-                    return node.address
+            view: Sequence[NodeLine] = ()
+            with suppress(Failure), trio.move_on_after(VIEW_SECONDS):
+                view = await members_of(place, self.access)
+            owner = owner_in(view, _slots_in(self.slots)) if view else None
+            if owner is not None and "fail" not in owner.flags:
+                self.address = owner.address
+                return owner.address
         raise Failure(
             f"no primary has the slots that {self.address} had: a failover is in progress, or they have moved"
         )
@@ -92,11 +114,9 @@ async def examine(address: Address, access: Access) -> Source:
     if facts.get("cluster_enabled") != "1":
         shards = [Shard(address, (), (address,), access)]
     else:
-        seen = await look(address, access)
-        known = tuple(node.address for node in seen.nodes if node.failure is None)
-        shards = [Shard(node.address, node.line.slots, known, access) for node in primaries_of(seen) if node.line.slots]
-        if not shards:
-            raise Failure(f"{address} is part of a cluster that serves no slots")
+        owners = (await survey_owners(address, access)).nodes
+        known = tuple(line.address for line in owners[0].view or ())
+        shards = [Shard(node.address, node.line.slots, known, access) for node in owners]
     keys: dict[int, int] = {}
     runs = set()
     for shard in shards:

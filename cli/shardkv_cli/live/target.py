@@ -3,21 +3,21 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Awaitable, Callable, Sequence
-from functools import partial
-from typing import Final, TypeVar
+from collections.abc import Mapping, Sequence
+from typing import Final
 
 import trio
 
 from shardkv.keyspace.slots import key_slot
 
+from ..address import Address
+from ..cluster.view import SLOTS, parse_info, parse_nodes
 from ..exits import Failure
 from .changes import Name, Step
 from .feed import PATIENCE, PAUSE
-from .sending import with_replace
-from .servers import Answer, RequestBatch, Servers, error_in, is_temporary
-
-T = TypeVar("T")
+from .reading import Value, repacked, steps_for, values_in
+from .sending import with_replace, writing
+from .servers import Answer, RequestBatch, Servers, error_in, is_temporary, text_of
 
 #: The errors of a change that arrives again, from another shard of the source or after an interruption.
 _REPEATED: Final = re.compile("ibrary not found|Unknown index name|Alias already exists")
@@ -38,6 +38,9 @@ class Target:
         self.servers = servers
         self.distrusted = False
         self._trouble_since: float | None = None
+        self._unscanned_since: float | None = None  #: when the first scan failed since one was complete
+        self._state: list[object] = []
+        self._evicted: dict[str, int] = {}  #: by the run id of a primary
 
     async def refresh_topology(self) -> None:
         """Refresh the topology after a node failed or slots moved."""
@@ -60,10 +63,11 @@ class Target:
         if parcels:
             self._trouble_since = None
 
-    async def _tolerate(self, answer: Answer, step: Step) -> None:
+    async def _tolerate(self, answer: Answer, step: Step, since: float | None = None) -> None:
         now = trio.current_time()
-        self._trouble_since = self._trouble_since or now
-        if not is_temporary(answer) or now - self._trouble_since > PATIENCE:
+        if since is None:
+            since = self._trouble_since = self._trouble_since or now
+        if not is_temporary(answer) or now - since > PATIENCE:
             raise Failure(f"the target answered {step[1][0].decode()} with: {error_in(answer)}{_about_key(step)}")
         self.distrusted = True
         await trio.sleep(PAUSE)
@@ -81,26 +85,124 @@ class Target:
                 return
             await self._tolerate(wrong[0], step)
 
-    async def names(self, scope: frozenset[int] | None) -> set[Name]:
-        """The keys that it has in these slots, or in all."""
-        found: set[Name] = set()
-        for place in self.servers.places:
-            for database in await self._with_retries(partial(self.servers.databases_at, place)):
-                cursor = b""
-                while cursor != b"0":
-                    cursor, names = await self._with_retries(
-                        partial(self.servers.scan, place, cursor or b"0", database)
-                    )
-                    found.update(name for name in names if scope is None or key_slot(name[1]) in scope)
-        return found
+    async def read(self, names: Sequence[Name]) -> dict[Name, Value | None]:
+        """The values of keys, without those that cannot be read just now. Raises Failure."""
+        parcels = [RequestBatch(key_slot(name[1]), steps_for([name])) for name in names]
+        return await self._values(names, parcels, await self.servers.send(parcels))
 
-    async def _with_retries(self, ask: Callable[[], Awaitable[T]]) -> T:
-        """Send with retries. Raises Failure on timeout."""
+    async def write(self, values: Mapping[Name, Value | None]) -> dict[Name, Value | None]:
+        """Set or delete keys, and ``read`` them back. Raises Failure."""
+        parcels = [
+            RequestBatch(key_slot(name[1]), [writing(name, value), *steps_for([name])])
+            for name, value in values.items()
+        ]
+        answers = await self.servers.send(parcels)
+        older = []  # the values that the target needs in an older format
+        for at, (name, value) in enumerate(values.items()):
+            if value is not None and error_in(answers[at]).startswith("ERR DUMP payload version"):
+                payload = repacked(value.payload, valkey=self.servers.valkey)
+                parcels[at].steps[0] = writing(name, value._replace(payload=payload))
+                older.append(at)
+        for at, answer in zip(older, await self.servers.send([parcels[at] for at in older]), strict=True):
+            answers[at] = answer
+        return await self._values(list(values), parcels, answers)
+
+    async def _values(
+        self, names: Sequence[Name], parcels: Sequence[RequestBatch], answers: Sequence[Answer]
+    ) -> dict[Name, Value | None]:
+        await self.back_off(parcels, answers)
+        return {
+            name: values_in(answer[-2:], [name])[name]
+            for name, answer in zip(names, answers, strict=True)
+            if isinstance(answer, list) and not error_in(answer)
+        }
+
+    # ---- whether compared keys are still there
+
+    async def trust(self) -> None:
+        """Note the state of the primaries, before all keys are compared. Raises Failure."""
+        self._state = await self._read_state()
+        self.distrusted = False
+
+    async def confirm(self) -> bool:
+        """Whether no primary has restarted, failed over or changed its slots since ``trust``. Raises Failure."""
+        if await self._read_state() != self._state:
+            self.distrusted = True
+        if not self.distrusted:
+            self._trouble_since = self._unscanned_since = None
+        return not self.distrusted
+
+    async def _read_state(self) -> list[object]:
+        steps: list[Step] = [(0, [b"INFO", b"server", b"replication", b"stats"])]
+        steps += [(0, [b"CLUSTER", b"NODES"])] * self.servers.clustered
+        since = trio.current_time()
         while True:
-            try:
-                answer = await ask()
-            except Failure as failure:
-                await self._tolerate(failure, (0, [b"SCAN"]))
-            else:
-                self._trouble_since = None
-                return answer
+            answers = await self.servers.everywhere(steps)
+            wrong = next(filter(error_in, answers), None)
+            if wrong is None and (state := self._state_in(answers)):
+                return state
+            await self._tolerate(wrong or Failure("not all of its keys have a primary"), steps[0], since)
+
+    def _state_in(self, answers: Sequence[Answer]) -> list[object] | None:
+        """None if the slot map is outdated. Raises Failure if a primary has evicted keys."""
+        state: list[object] = []
+        owners: dict[int, Address] = {}
+        for place, answer in zip(self.servers.places, answers, strict=True):
+            assert isinstance(answer, list)
+            info, *nodes = map(text_of, answer)
+            facts = parse_info(info)
+            run, evicted = facts.get("run_id", ""), int(facts.get("evicted_keys", "0"))
+            if evicted > self._evicted.get(run, evicted):
+                raise Failure(f"{place} has evicted keys, so it lacks some of the source's: raise its maxmemory")
+            self._evicted[run] = evicted
+            if facts.get("role") != "master":
+                return None
+            state += [run, facts.get("master_replid2")]
+            for own in (line for text in nodes for line in parse_nodes(text) if line.myself):
+                state += [own.epoch, own.slots, own.migrating, own.importing]
+                owners.update((slot, place) for first, last in own.slots for slot in range(first, last + 1))
+        is_covered = len(owners) == SLOTS and owners == self.servers.owners
+        return state if is_covered or not self.servers.clustered else None
+
+    # ---- scanning
+
+    def places_of(self, scope: frozenset[int] | None) -> list[Address]:
+        """The primaries that have any of these slots, or all."""
+        if scope is None or not self.servers.clustered:
+            return self.servers.places
+        return sorted({place for slot, place in self.servers.owners.items() if slot in scope})
+
+    async def databases(self, place: Address) -> list[int]:
+        """The databases in which a primary has keys. After an error there are none, and the target is distrusted."""
+        try:
+            return await self.servers.databases_at(place)
+        except Failure as failure:
+            await self._tolerate_in_scan(failure)
+            return []
+
+    async def scan(self, place: Address, cursor: bytes, database: int) -> tuple[bytes, list[Name]]:
+        """The next cursor and a page of a primary's keys. An error ends the scan, and the target is distrusted."""
+        try:
+            return await self.servers.scan(place, cursor, database)
+        except Failure as failure:
+            await self._tolerate_in_scan(failure)
+            return b"0", []
+
+    async def _tolerate_in_scan(self, failure: Failure) -> None:
+        self._unscanned_since = self._unscanned_since or trio.current_time()
+        await self._tolerate(failure, (0, [b"SCAN"]), self._unscanned_since)
+
+    async def names(self, scope: frozenset[int] | None) -> set[Name]:
+        """The keys that it has in these slots, or in all. All keys must be compared afterwards. Raises Failure."""
+        found: set[Name] = set()
+        while True:
+            await self.trust()
+            for place in self.places_of(scope):
+                for database in await self.databases(place):
+                    cursor = b""
+                    while cursor != b"0":
+                        cursor, names = await self.scan(place, cursor or b"0", database)
+                        found.update(name for name in names if scope is None or key_slot(name[1]) in scope)
+            if await self.confirm():
+                self.distrusted = True
+                return found

@@ -22,7 +22,7 @@ from tests.support.processes import Node, Server
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
-#: What docs/migration.md says that a user of the source needs.
+#: What the manual of 0.8.0 gave the source's user.
 RIGHTS = (
     "~* +ping +psync +replconf +info +select +scan +dump +pexpiretime +multi +exec +client|pause "
     "+client|unpause +pubsub|channels +cluster|nodes +cluster|info"

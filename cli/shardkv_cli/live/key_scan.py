@@ -1,0 +1,55 @@
+"""Scans all keys of one shard of the source, and then the target's keys in the same slots."""
+
+from __future__ import annotations
+
+from collections import deque
+
+from shardkv.keyspace.slots import key_slot
+
+from ..address import Address
+from .imported_keys import ImportedKeys
+from .primary import Primary
+from .rounds import Rounds
+from .target import Target
+
+
+class KeyScan:
+    """One scan. ``history`` is the source's replication id, because a cursor is only valid on the node that gave it."""
+
+    def __init__(
+        self, primary: Primary, target: Target, scope: frozenset[int] | None, imported: ImportedKeys, history: str
+    ) -> None:
+        self.history = history
+        self.kept = 0  #: the keys of the target that were not imported
+        self._primary = primary
+        self._target = target
+        self._scope = scope
+        self._imported = imported
+        self._places: deque[Address | None] = deque([None, *target.places_of(scope)])  #: None is the source
+        self._databases: list[int] | None = None  #: those that are left at the first place
+        self._cursor = b"0"
+
+    @property
+    def is_done(self) -> bool:
+        return not self._places
+
+    async def step(self, rounds: Rounds) -> None:
+        """Add the next few keys to the running round. After SourceChanged it can be called again. Raises Failure."""
+        place = self._places[0]
+        if self._databases is None:
+            self._databases = await (self._target.databases(place) if place else self._primary.databases())
+        if not self._databases:
+            self._places.popleft()
+            self._databases = None
+            return
+        at = self._cursor, self._databases[0]
+        cursor, names = await (self._target.scan(place, *at) if place else self._primary.scan(*at))
+        names = [name for name in names if self._scope is None or key_slot(name[1]) in self._scope]
+        if place:
+            lacking = await self._primary.lacking(names)
+            names = [name for name in lacking if name in self._imported]
+            self.kept += len(lacking) - len(names)
+        rounds.add(names, only_on_target=place is not None)
+        self._cursor = cursor
+        if cursor == b"0":
+            del self._databases[0]
