@@ -6,17 +6,14 @@ from collections.abc import Mapping
 from typing import Final
 
 from shardkv.keyspace.slots import key_slot
-from shardkv.persist.rdb import opcodes
-from shardkv.persist.rdb.module_codec import module_id
 
 from ..exits import Failure
 from .changes import Name, Step, UnsupportedChange, shown
 from .primary import Primary
-from .reading import Value
+from .reading import Value, module_prefix
 from .servers import RequestBatch, Servers, error_in
 
-#: How the payload of a time series begins. The last two bytes of a module's id have the version of its format.
-_SERIES: Final = bytes((opcodes.MODULE_2,)) + module_id("TSDB-TYPE", 0)[:-2]
+_SERIES: Final = module_prefix("TSDB-TYPE")
 
 
 async def refuse_losing_rules(values: Mapping[Name, Value | None], source: Primary, target: Servers) -> None:

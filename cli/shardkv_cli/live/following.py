@@ -211,7 +211,9 @@ class Following:
         began, carriers = trio.current_time(), [gauge.carrier for gauge in self._gauges]
         while [carrier for carrier in carriers if not carrier.has_compared(began)]:
             if paused and not all(carrier.whole for carrier in carriers):
-                raise Failure("the target has failed over or moved slots, so all keys must be compared again")
+                raise Failure(
+                    "the target has restarted, failed over or moved slots, so all keys must be compared again"
+                )
             await trio.sleep(POLL_SECONDS)
         return trio.current_time() - began
 
@@ -247,9 +249,5 @@ class Following:
                 self.warnings += pause.warnings
                 self.held = pause.is_complete = True
         except (trio.TooSlowError, Failure) as error:
-            reason = (
-                error.message
-                if isinstance(error, Failure)
-                else "the last writes took too long to arrive and be compared"
-            )
+            reason = error.message if isinstance(error, Failure) else "the last writes took too long to arrive"
             raise Failure(f"{reason}; writes on the source have resumed, and no cutover took place") from None

@@ -23,9 +23,9 @@ async def match_functions(
         try:
             versions = {library for source in sources for library in await _libraries(source, outside)}
         except Refused as refusal:
-            if refusal.reply.code != "NOPERM":
+            if not refusal.reply.text.startswith(("NOPERM", "ERR unknown")):
                 raise
-            return ["the function libraries were not compared, because the source's user lacks +function|list"]
+            return [f"the function libraries were not compared, because {refusal.message}"]
         wanted = dict(versions)  # if the source's shards differ, the version of any of them will do
         found = {target: await _libraries(target, access) for target in targets}
         lacking = [(target, name) for target in targets for name in wanted.keys() - dict(found[target] & versions)]

@@ -18,7 +18,7 @@ import trio
 
 from ..access import Access
 from ..address import Address
-from ..client import Client, all_or_first_failure, connect, each
+from ..client import Client, Refused, all_or_first_failure, connect, each
 from ..cluster.survey import read_view
 from ..cluster.view import parse_info
 from ..exits import Failure
@@ -88,24 +88,20 @@ class Pause:
     async def begin(self, seconds: float) -> None:
         """Pause the primaries, at a moment when no transaction across shards has made only a part of its writes."""
         first, *_ = primaries = list(self._primaries)
-
-        async def is_frozen() -> bool:
-            return await first.ask("_FREEZE", "ON") == 1
-
-        if has_transactions := await self._any_counts("cross_shard_messages"):
-            await until("the source's transactions across shards have ended", is_frozen, BRIEF_SECONDS)
+        is_frozen = await self._any_counts("cross_shard_messages") and await _freeze(first)
         self.ends_at = trio.current_time() + seconds
         all_or_first_failure(await each(primaries, self._pause))
-        if has_transactions:
-            is_torn = await first.ask("_FREEZE", "OFF") != 1
-        else:
-            is_torn = await self._any_counts("cross_shard_locked_keys")
-        if is_torn:
-            raise Failure("the pause may have interrupted a transaction across shards: run the same command again")
+        if is_frozen and await first.ask("_FREEZE", "OFF") == 1:
+            return
+        if await self._any_counts("cross_shard_locked_keys", "cross_shard_oldest_lock_ms"):
+            raise Failure(
+                "the pause has interrupted a transaction across shards: run the same command again, as a user that "
+                "has +sync and +_freeze"
+            )
 
-    async def _any_counts(self, field: str) -> bool:
-        texts = all_or_first_failure(await each(list(self._primaries), lambda client: client.text("INFO")))
-        return any(parse_info(text).get(field, "0") != "0" for text in texts)
+    async def _any_counts(self, *fields: str) -> bool:
+        texts = all_or_first_failure(await each(list(self._primaries), lambda client: client.text("INFO", "cluster")))
+        return any(facts.get(field, "0") != "0" for facts in map(parse_info, texts) for field in fields)
 
     async def extend(self) -> None:
         """Pause the other nodes until the same time, and make sure that none of them has taken over."""
@@ -143,6 +139,19 @@ class Pause:
 
         with trio.CancelScope(shield=True, deadline=trio.current_time() + BRIEF_SECONDS):
             await each(self._paused, unpause)
+
+
+async def _freeze(node: Client) -> bool:
+    """Have a node lock all shards for a moment, and return whether this user may do so. Raises Failure."""
+
+    async def has_locks() -> bool:
+        return await node.ask("_FREEZE", "ON") == 1
+
+    try:
+        await until("the source's transactions across shards have ended", has_locks, BRIEF_SECONDS)
+    except Refused:
+        return False
+    return True
 
 
 @asynccontextmanager

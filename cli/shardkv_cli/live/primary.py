@@ -63,6 +63,11 @@ class Primary:
         (info,) = await self.ask(_INFO)
         return await self._offset_in(info)
 
+    async def statistics(self) -> tuple[int, str]:
+        """Its replication offset, and its INFO commandstats at that offset."""
+        (info,) = await self.ask((0, [b"INFO", b"replication", b"commandstats"]))
+        return await self._offset_in(info), text_of(info)
+
     async def databases(self) -> list[int]:
         """The databases in which it has keys."""
         (info,) = await self.ask((0, [b"INFO", b"keyspace"]))

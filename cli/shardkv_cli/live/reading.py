@@ -11,7 +11,9 @@ from shardkv.commands.server.digest import digest_value
 from shardkv.config import Config
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.slots import SLOT_COUNT
+from shardkv.persist.rdb import opcodes
 from shardkv.persist.rdb.faults import RdbFault
+from shardkv.persist.rdb.module_codec import module_id
 from shardkv.persist.rdb.packing import Packing
 from shardkv.persist.rdb.payload import dump_packed, load, unsealed
 from shardkv.values.hashes import HashValue
@@ -38,6 +40,11 @@ class Value(NamedTuple):
 
     payload: bytes
     expires_at: int
+
+
+def module_prefix(type_name: str) -> bytes:
+    """How the payloads of a module's type begin. The last two bytes of the type's id have the version of its format."""
+    return bytes((opcodes.MODULE_2,)) + module_id(type_name, 0)[:-2]
 
 
 def steps_for(names: Sequence[Name]) -> list[Step]:

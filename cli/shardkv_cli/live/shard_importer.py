@@ -26,6 +26,7 @@ from .sending import agrees, batch_of
 from .servers import PORTION, RequestBatch, Servers, is_temporary
 from .snapshot import Restores
 from .target import Target
+from .vector_updates import VectorUpdates
 
 #: The approximate bytes of values in flight to the target.
 PORTION_BYTES: Final = 4 << 20
@@ -76,6 +77,7 @@ class ShardImporter:
         self._doubt_until = 0
         self._at_once = KEYS_READ[0] * 10
         self._rounds = Rounds()
+        self._vectors = VectorUpdates()
         self._scan: KeyScan | None = None  #: while the running round compares all keys
 
     @property
@@ -132,8 +134,8 @@ class ShardImporter:
         if self.guarded and self.feed.snapshot is not None:  # leave it untaken: the old position is invalid now
             raise Failure(
                 f"{self.feed.address} cannot resume from the saved position, and a full copy would overwrite the "
-                "target's data, and delete keys that the source lacks. If the "
-                "target is not in use yet, run the import again with --replace"
+                "target's data, and delete keys that the source lacks. If the target is not in use yet, run the "
+                "import again with --replace"
             )
         snapshot = self.feed.take_snapshot()
         if snapshot is not None:
@@ -233,11 +235,10 @@ class ShardImporter:
         sent = self._under_way = []
         changes = self._changes
         if self.scope is not None:
-            deleted = [name for change in changes for name in deleted_by(change) if self._is_in_scope(name)]
-            if deleted:
-                await self._primary.lacking(deleted)  # this stops the import if they have moved to another shard
+            await self._refuse_moved([name for change in changes for name in deleted_by(change)])
         while changes and (until is None or changes[0].end <= until):
             change = changes.popleft()
+            self._vectors.note_change(change)
             for name in change.names:
                 if name in self._watched:
                     self._watched[name] = change.end
@@ -254,6 +255,13 @@ class ShardImporter:
                 await self._apply_keyless(change)
                 sent.clear()
         await self._send(sent)
+
+    async def _refuse_moved(self, deleted: list[Name]) -> None:
+        """Raises SlotsMoved if the primary has deleted one of these keys because another shard has it now. It then
+        redirects, or finds the key there if it has ``cluster-proxy``."""
+        names = list(filter(self._is_in_scope, deleted))
+        if names and await self._primary.lacking(names) != names:
+            await self._primary.confirm_slots()
 
     def _is_known(self, change: Change) -> bool:
         """Whether a change's keys are up to date on the target, and all on one node."""
@@ -361,6 +369,7 @@ class ShardImporter:
             self._doubts.settle(name)
         if value is not None:
             self._others.discard(name)
+        self._vectors.note_value(name, value)
         self._rounds.settle(name, exists=value is not None)
 
     def _adjust_batch(self, values: dict[Name, Value | None]) -> None:
@@ -394,12 +403,13 @@ class ShardImporter:
 
     async def _begin_round(self) -> None:
         began, history = trio.current_time(), self.feed.history
-        await self._reach(history, await self._primary.offset())
+        offset, statistics = await self._primary.statistics()
+        await self._reach(history, offset)
         if not self.whole:
             await self._target.trust()
             self._scan = KeyScan(self._primary, self._target, self.scope, self._imported, history)
             self.compared = 0
-        self._rounds.changed.update(self._doubts)
+        self._rounds.changed.update(self._doubts, self._vectors.possibly_changed(history, statistics))
         self._rounds.begin(began)
 
     def _now(self) -> Place:
