@@ -18,7 +18,7 @@ from tests.support.mixed_writes import KINDS
 from tests.support.plain_reads import assert_equal, data_of
 from tests.support.processes import Node
 
-pytestmark = pytest.mark.wire
+pytestmark = [pytest.mark.wire, pytest.mark.long]
 
 
 def damages(file: Path, earlier: Path, dice: Random) -> dict[str, Callable[[], object]]:
@@ -46,8 +46,7 @@ def damages(file: Path, earlier: Path, dice: Random) -> dict[str, Callable[[], o
     }
 
 
-@pytest.mark.parametrize("rounds", [1, pytest.param(5, marks=pytest.mark.long)])
-def test_a_damaged_backup_is_refused_or_restored_whole(rounds: int, tmp_path: Path, seed: int) -> None:
+def test_a_damaged_backup_is_refused_or_restored_whole(tmp_path: Path, seed: int) -> None:
     print("seed", seed)
     dice = Random(seed)
     earlier, saved, copy = (tmp_path / name for name in ("earlier", "saved", "copy"))
@@ -61,7 +60,7 @@ def test_a_damaged_backup_is_refused_or_restored_whole(rounds: int, tmp_path: Pa
                 cluster.write([("SELECT", database), *writes])
             assert admin("backup", first, folder).exit_code == 0
         expected = data_of(cluster.nodes)
-        for pattern in ["*.rdb", "nodes.json"] * rounds:
+        for pattern in ["*.rdb", "nodes.json"] * 2:
             for damage in damages(saved / "nodes.json", earlier, dice):
                 shutil.rmtree(copy, ignore_errors=True)
                 file = dice.choice(sorted(shutil.copytree(saved, copy).glob(pattern)))

@@ -104,7 +104,8 @@ class Migration:
     def read_error(self) -> None:
         error = self.output.partition("Error: ")[2]
         print("  the tool has failed:", error)
-        assert self.tool.returncode == 1 and CAUSES.search(error) and "Traceback" not in self.output, self.output  # noqa: PT018  # one message
+        assert (self.tool.returncode, "Traceback" in self.output) == (1, False), self.output
+        assert CAUSES.search(error), self.output
         self.replace = "--replace" in error
 
     def catch_up(self) -> None:

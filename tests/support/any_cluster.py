@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
+from functools import partial
+from itertools import combinations, cycle
 from typing import Any
 
-from .forks import run_admin
 from .oracle import Valkey
 from .processes import OptionValue, Server, wait_for
 from .wire import Word
 
+SLOTS = 16384
 PATIENCE = 120
 OPTIONS: dict[str, OptionValue] = {
     "cluster_enabled": "yes",
@@ -57,12 +59,15 @@ class AnyCluster:
 
         def is_settled() -> bool:
             owners = _slot_map(self.nodes[0])
+            ports = {port for _, _, port in owners}
             for node in self.nodes:
                 assert _slot_map(node) == owners
                 assert b"cluster_state:ok" in ask(node, "CLUSTER", "INFO")
-                assert b"fail" not in ask(node, "CLUSTER", "NODES")
+                view = ask(node, "CLUSTER", "NODES")
+                assert (b"fail" in view, b"handshake" in view) == (False, False)
+                assert view.count(b"slave") == len(self.nodes) - len(ports)
                 assert b"master_link_status:down" not in ask(node, "INFO", "replication")
-            return {node.port for node in self.primaries} == {port for _, _, port in owners}
+            return {node.port for node in self.primaries} == ports
 
         wait_for(is_settled, PATIENCE)
 
@@ -112,8 +117,14 @@ def any_cluster(kind: type[Server], shards: int, replicas: int = 0, **options: O
     """A new cluster for the block."""
     with ExitStack() as running:
         nodes = [running.enter_context(kind(**OPTIONS | options)) for _ in range(shards * (1 + replicas))]
-        made = run_admin("create-cluster", *map(place, nodes), "--replicas", replicas, "--yes")
-        assert made.returncode == 0, made.stderr
+        for number, node in enumerate(nodes):
+            ask(node, "CLUSTER", "SET-CONFIG-EPOCH", number + 1)
+            if number < shards:
+                ask(node, "CLUSTER", "ADDSLOTSRANGE", number * SLOTS // shards, (number + 1) * SLOTS // shards - 1)
+        for node, other in combinations(nodes, 2):
+            ask(node, "CLUSTER", "MEET", other.host, other.port)
+        for node, primary in zip(nodes[shards:], cycle(nodes[:shards])):
+            wait_for(partial(ask, node, "CLUSTER", "REPLICATE", ask(primary, "CLUSTER", "MYID")), PATIENCE)
         cluster = AnyCluster(nodes)
         cluster.settle()
         yield cluster

@@ -1,0 +1,82 @@
+"""The rollbacks of docs/upgrading.md, and the backups and position files of 0.8.0."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.properties.test_backup import admin, library
+from tests.released.released import NinthReleasedNode, ReleasedNode
+from tests.support.any_cluster import any_cluster, ask, place
+from tests.support.plain_reads import assert_equal, data_of
+from tests.support.processes import Node, wait_for
+
+pytestmark = [pytest.mark.wire, pytest.mark.long]
+
+WRITES = [("INCR", "a"), ("RPUSH", "b", 1), ("HSET", "c", "f", 1), ("EXPIRE", "c", 9999), ("XADD", "d", "*", "f", 1)]
+
+
+def released_admin(*words: object) -> None:
+    subprocess.run([*NinthReleasedNode.command()[:-1], "shardkv_cli.admin", *map(str, words)], check=True, cwd="/")
+
+
+def test_this_version_and_the_last_restore_each_others_backups(tmp_path: Path) -> None:
+    with any_cluster(Node, 2) as cluster:
+        words = place(cluster.nodes[0]), tmp_path, "--yes"
+        cluster.write(WRITES)
+        expected = data_of(cluster.nodes)
+        for saves, restores in ((admin, released_admin), (released_admin, admin)):
+            saves("backup", *words)
+            assert admin("check-backup", tmp_path).exit_code == 0
+            cluster.write([("FLUSHALL",)])
+            restores("restore", *words)
+            assert_equal(expected, data_of(cluster.nodes))
+        one, other = tmp_path.glob("*.rdb")
+        one.replace(other)
+        told = admin("restore", *words).output
+        assert f"{one.name} is missing" in told
+        assert f"{other.name} is the snapshot of another shard" in told
+
+
+@pytest.mark.parametrize("shared", [False, True])
+def test_an_import_of_the_last_version_is_resumed(shared: bool, tmp_path: Path) -> None:
+    with any_cluster(Node, 2) as old, Node(save="") as new:
+        if shared:
+            ask(new, "SET", "own", 1)
+        own = data_of([new])
+        old.write(WRITES)
+        words = "import", f"redis://{place(old.nodes[0])}", "--to", place(new), "--position", tmp_path / "at", "--yes"
+        released_admin(*words, "--wait", "--replace")
+        for key, options in (("b", ["--wait"]), ("c", ["--hold", "60"])):
+            old.write([("INCR", "a"), ("DEL", key)])
+            done = admin(*words, *options, "--json")
+            assert (done.exit_code, '"copied": 0' in done.stdout) == (0, True), done.output
+            assert_equal(data_of(old.nodes) | own, data_of([new]))
+
+
+@pytest.mark.parametrize("durability", ["local", "quorum"])
+def test_a_cluster_goes_back_to_the_last_version_node_by_node(durability: str) -> None:
+    with any_cluster(Node, 2, 2, appendonly="yes", durability=durability) as cluster:
+        cluster.move(0, atomic=True)
+        cluster.write(WRITES)
+        expected = data_of(cluster.primaries)
+        for node in sorted(cluster.nodes, key=cluster.primaries.__contains__):
+            if node in cluster.primaries:
+                assert admin("failover", place(node), place(node), "--yes").exit_code == 0
+            node.program = NinthReleasedNode.command()
+            node.restart()
+            wait_for(lambda: admin("check", place(cluster.nodes[0])).exit_code == 0, 120)
+            assert b"shardkv_version:0.8.0" in ask(node, "INFO")
+        assert_equal(expected, data_of(cluster.primaries))
+
+
+@pytest.mark.parametrize("release", [ReleasedNode, *ReleasedNode.__subclasses__()])
+def test_a_backup_is_restored_into_any_version(release: type[ReleasedNode], tmp_path: Path) -> None:
+    with any_cluster(Node, 1) as new, any_cluster(release, 1) as old:
+        new.write([*WRITES, ("FUNCTION", "LOAD", library("a"))])
+        assert admin("backup", place(new.nodes[0]), tmp_path).exit_code == 0
+        done = admin("restore", place(old.nodes[0]), tmp_path, "--yes")
+        assert done.exit_code == 0, done.output
+        assert_equal(data_of(new.nodes), data_of(old.nodes))
