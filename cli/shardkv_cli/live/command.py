@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -17,8 +15,8 @@ from .display import Display
 from .feed import Feed
 from .following import Following, ImportProgress
 from .imported_keys import AllKeys, ImportedKeys, record_path
-from .plan import ImportPlan, plan_import
-from .position import locked, usual_path
+from .plan import ImportPlan, plan_import, usual_position
+from .position import locked
 from .servers import reach
 from .shard_importer import ShardImporter
 from .source import Shard
@@ -43,7 +41,7 @@ class ImportOptions:
 def import_live(source: Address, outside: Access, to: Address, access: Access, options: ImportOptions) -> None:
     """Copy a server or cluster into another one, and follow it. Raises Failure."""
     access, outside = _with_long_timeout(access), _with_long_timeout(outside)
-    path = options.position or run(lambda: _usual_position(to, access))
+    path = options.position or run(lambda: usual_position(source, outside, to, access))
     plan = run(lambda: plan_import(source, outside, to, access, path, replace=options.replace))
     print_lines(options.as_json, *_described(plan, source, to))
     if options.dry_run:
@@ -75,14 +73,6 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
         _conclude(following, source, to, path, options)
     finally:
         lock.release()
-
-
-async def _usual_position(to: Address, access: Access) -> Path:
-    """The default position file. An earlier run may have named another node of the target. Raises Failure."""
-    places = [to]
-    with suppress(Failure):  # planning reports it
-        places += (await reach(to, access)).members
-    return next(filter(os.path.exists, map(usual_path, places)), usual_path(to))
 
 
 def _conclude(following: Following, source: Address, to: Address, path: Path, options: ImportOptions) -> None:

@@ -12,7 +12,7 @@ from ..address import Address
 from ..client import connect
 from ..cluster.view import parse_info
 from ..exits import Failure
-from .position import Position, read_position
+from .position import Position, read_position, usual_path
 from .servers import Servers, keys_by_database, reach
 from .source import Source, examine
 
@@ -72,6 +72,16 @@ async def plan_import(
         )
     position = Position(str(source), str(to), alone or not there.keys, False, ())
     return ImportPlan(seen, target, position, there.keys, continues=earlier is not None)
+
+
+async def usual_position(source: Address, outside: Access, to: Address, access: Access) -> Path:
+    """The default position file. An earlier run may have named another node of the target. Raises Failure."""
+    seen, members = await examine(source, outside), (await reach(to, access)).members
+    for path in map(usual_path, (to, *members)):
+        earlier = read_position(path, to, members)
+        if earlier is not None and _is_from(earlier, source, seen):
+            return path
+    return usual_path(to)
 
 
 def _is_from(earlier: Position, source: Address, seen: Source) -> bool:

@@ -14,7 +14,7 @@ from tests.support.oracle import Redis, Redis88, Valkey
 from tests.support.plain_reads import assert_equal, data_of
 from tests.support.processes import Node, Server, wait_for
 from tests.support.writers import Writer
-from tests.wire.admin.test_live_import import begin, bring, has_followed, lone
+from tests.wire.admin.test_live_import import admin, begin, bring, has_followed, lone
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
@@ -153,3 +153,15 @@ def test_the_pause_splits_no_transaction_across_shards(durability: str, tmp_path
                 finally:
                     for node in old.nodes:
                         ask(node, "CLIENT", "UNPAUSE")
+
+
+@pytest.mark.long
+def test_an_import_finds_its_own_position_at_any_node_of_the_target(tmp_path: Path) -> None:
+    with lone(Node) as one, lone(Node) as other, any_cluster(Node, 3) as new:
+        new.write([("SET", "own", 1)])
+        writes = [("SET", "a", 1), ("SET", "b", 1), ("DEL", "a")]
+        for source, node, write in zip((one, other, one), new.nodes, writes, strict=True):
+            ask(source, *write)
+            words = f"redis://{place(source)}", "--to", place(node), "--wait", "--replace", "--yes"
+            assert admin("import", *words, XDG_STATE_HOME=str(tmp_path)).returncode == 0
+        assert {key for _, key in data_of(new.nodes)} == {b"own", b"b"}
