@@ -119,9 +119,12 @@ class Export:
         await target.ask([*SYNCSLOTS, b"BEGIN", job.name.encode(), job.source.encode(), ranges_word(job.slots)])
         applies = await target.accepts([*SYNCSLOTS, b"APPLY", b"0"])
         loads = applies or await target.accepts([*SYNCSLOTS, b"LOAD", b"0"])
+        takes_usage = applies and await target.accepts([*SYNCSLOTS, b"USAGE", b"0"])
         await self._await_acceptance()  # No key is sent to a target that could not take it.
         job.advance("snapshotting")
-        job.outgoing = self._outgoing = OutgoingSlots(self._engine.context, job.slots, loads=loads, applies=applies)
+        job.outgoing = self._outgoing = OutgoingSlots(
+            self._engine.context, job.slots, loads=loads, applies=applies, takes_usage=takes_usage
+        )
         while self._outgoing.copy_some():
             await self._send_queued()
         await self._send_queued()

@@ -37,6 +37,7 @@ from ....values.corruption import Malformed
 from ..cluster import after_persisting, cluster_port
 from .imported_keys import store_batches
 from .imported_writes import apply_writes
+from .usage import store_usage
 
 _ADMIN: Final = Flags.ADMIN | Flags.STALE | Flags.NO_ASYNC_LOADING
 
@@ -186,7 +187,7 @@ def cluster_syncslots(ctx: Context, words: list[bytes]) -> Reply:
         _require_writable(ctx, job)
         port.migrations.take_slots(ctx.session, number, epoch)
         return after_persisting(ctx, OK, taken=job.slots)
-    size, adds_data = sum(map(len, rest)), word != b"DEL" and len(rest) > 1
+    size, adds_data = sum(map(len, rest)), word not in (b"DEL", b"USAGE") and len(rest) > 1
     job.largest_request = max(job.largest_request, size)
     if adds_data:
         _require_room(ctx, job, size)
@@ -243,6 +244,9 @@ def _store(ctx: Context, slots: int, word: bytes, rest: list[bytes]) -> None:
     elif word == b"LOAD" and rest:
         ctx.db = ctx.database(parse_int(rest[0]))
         store_batches(ctx, rest[1:], slots)
+    elif word == b"USAGE" and len(rest) % 2 == 1:
+        for at in range(1, len(rest), 2):
+            store_usage(ctx.database(parse_int(rest[0])), rest[at], rest[at + 1], slots)
     elif word == b"RESTORE" and len(rest) % 4 == 0:
         for at in range(0, len(rest), 4):
             number, name, ttl, payload = rest[at : at + 4]

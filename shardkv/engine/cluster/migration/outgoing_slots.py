@@ -24,6 +24,7 @@ import msgpack
 
 from ....cluster.nodes import slots_of
 from ....commands.cluster.migration.imported_writes import command_of, is_replayable
+from ....commands.cluster.migration.usage import pack_usage
 from ....commands.keys.links import linked_keys
 from ....declaration.flags import KeyUse
 from ....keyspace.slots import SLOT_COUNT, key_slot
@@ -66,13 +67,17 @@ class _Request:
 
 
 class OutgoingSlots:
-    """One migration's queue of requests. ``loads`` and ``applies`` say whether the target has SYNCSLOTS LOAD and
-    APPLY. The methods that send keys must be called between requests, and raise SaveError."""
+    """One migration's queue of requests. ``loads``, ``applies`` and ``takes_usage`` say whether the target has
+    SYNCSLOTS LOAD, APPLY and USAGE. The methods that send keys must be called between requests, and raise SaveError."""
 
-    def __init__(self, ctx: Context, slots: int, *, loads: bool = True, applies: bool = True) -> None:
+    def __init__(
+        self, ctx: Context, slots: int, *, loads: bool = True, applies: bool = True, takes_usage: bool = True
+    ) -> None:
         self._ctx = ctx
         self._loads = loads
         self._applies = applies
+        self._takes_usage = takes_usage
+        self._sent: dict[Database, list[bytes]] = {}  #: the keys of this step whose LRU or LFU values must follow
         self._packing = Packing.of(ctx.config, compress=not applies)
         self._batch_packing = Packing.of(ctx.config, compress=False)
         self._states = bytearray(SLOT_COUNT)
@@ -135,7 +140,9 @@ class OutgoingSlots:
     def copy_some(self) -> bool:
         """Queue the next keys. Returns False once all slots are copied."""
         self._begin_step()
-        return any(self._is_step_over() for _ in self._copying)
+        has_more = any(self._is_step_over() for _ in self._copying)
+        self._send_usage()
+        return has_more
 
     def resend_some(self) -> int:
         """Queue the keys that have been outdated the longest, and return their number."""
@@ -147,6 +154,7 @@ class OutgoingSlots:
                 if (partners := self._outdated.pop((index, key), None)) is not None:
                     places += partners
                     self._send_whole(self._ctx.database(index), key)
+        self._send_usage()
         return before - len(self._outdated)
 
     def _begin_step(self) -> None:
@@ -197,6 +205,7 @@ class OutgoingSlots:
         if not 0 < len(records) <= _BATCH_BYTES_MAX:
             return False
         self._queue((b"LOAD", b"%d" % database.index), records, items=1 + len(keys) // _SMALL_KEYS_AN_ITEM)
+        self._note_sent(database, keys)
         return True
 
     def _send_whole(self, database: Database, key: bytes) -> None:
@@ -206,6 +215,16 @@ class OutgoingSlots:
         else:
             payload = dump_packed(value, self._packing, key, whole=True)
             self._queue((b"RESTORE",), number, key, b"%d" % (database.expiry(key) or 0), payload)
+            self._note_sent(database, [key])
+
+    def _note_sent(self, database: Database, keys: list[bytes]) -> None:
+        if self._takes_usage and database.usage is not None:
+            self._sent.setdefault(database, []).extend(keys)
+
+    def _send_usage(self) -> None:
+        while self._sent:
+            database, keys = self._sent.popitem()
+            self._queue((b"USAGE", b"%d" % database.index), *pack_usage(database, keys, self._ctx.time.now // 1000))
 
     # ---- following writes
 
