@@ -204,7 +204,7 @@ class Acceptor:
         parser.authenticated = session.authenticated
         if not isinstance(taken, socket.SocketType):
             taken.on_established = partial(self._log_in_by_certificate, session, parser)
-        connection = Connection(taken, session, parser)
+        connection = Connection(taken, session, parser, self._engine.clients.limits.output)
         if is_full:
             self._reserve.add(connection)
         self._take(connection)

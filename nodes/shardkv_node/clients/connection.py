@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import socket
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING, Final, cast
@@ -17,6 +17,7 @@ from .poller import READ, WRITE
 
 if TYPE_CHECKING:
     from shardkv.resp.parser import RequestParser
+    from shardkv.state.clients.output_memory import OutputMemory
     from shardkv.state.session import Session
 
     from .tls import SecureSocket, Sharing
@@ -34,6 +35,8 @@ class Connection(Recipient):
     """One client socket: its parser, its session, and its unsent replies."""
 
     __slots__ = (
+        "_counted",
+        "_memory",
         "ended",
         "follow",
         "held_before_input",
@@ -50,7 +53,9 @@ class Connection(Recipient):
         "unsent_at",
     )
 
-    def __init__(self, sock: socket.SocketType | SecureSocket, session: Session, parser: RequestParser) -> None:
+    def __init__(
+        self, sock: socket.SocketType | SecureSocket, session: Session, parser: RequestParser, memory: OutputMemory
+    ) -> None:
         super().__init__()
         self.sock: SharedField[socket.SocketType | SecureSocket] = sock
         self.receive = sock.recv
@@ -59,6 +64,8 @@ class Connection(Recipient):
         self.parser = parser
         self.unsent: SharedField[deque[bytes]] = deque()
         self.unsent_at = 0  #: bytes of the first piece that are sent already
+        self._memory = memory
+        self._counted = 0  #: So many of the first pieces of ``unsent`` are counted in ``_memory``.
         self.interest = READ
         #: The socket is not read until this many bytes of the client's held replies have been released.
         self.held_before_input: SharedField[int] = 0
@@ -110,6 +117,22 @@ class Connection(Recipient):
         session.unsent += size
         session.out.clear()
 
+    def count_unsent(self) -> None:
+        """Count the output that the socket has not accepted in ``used_memory``. That of a replica is counted apart."""
+        if len(self.unsent) > self._counted and not (self.session.is_replica or self.session.closed):
+            self._memory.add(islice(reversed(self.unsent), len(self.unsent) - self._counted))
+            self._counted = len(self.unsent)
+
+    def discard_unsent(self) -> None:
+        """Free the output of a closed connection."""
+        self._uncount(self.unsent)
+        self.unsent.clear()
+
+    def _uncount(self, first_pieces: Collection[bytes]) -> None:
+        if self._counted:
+            self._memory.remove(islice(first_pieces, self._counted))
+            self._counted = max(0, self._counted - len(first_pieces))
+
     def push(self, most: int) -> int:
         """Send up to ``most`` buffered bytes; returns how many the socket accepted. Raises OSError."""
         unsent = self.unsent
@@ -122,9 +145,11 @@ class Connection(Recipient):
                 break
             pushed += sent
             self.session.unsent -= sent
-            at = self.unsent_at + sent
+            at, done = self.unsent_at + sent, []
             while unsent and at >= len(unsent[0]):
-                at -= len(unsent.popleft())
+                done.append(unsent.popleft())
+                at -= len(done[-1])
+            self._uncount(done)
             self.unsent_at = at
             if sent < size:
                 break
@@ -133,7 +158,7 @@ class Connection(Recipient):
     def _next_pieces(self, most: int) -> tuple[list[bytes | memoryview], int]:
         """The output for one system call, and its size. TLS takes a single piece."""
         if not self.unsent_at:
-            _join_first(self.unsent)
+            self._join_first()
         pieces: list[bytes | memoryview] = []
         size = -self.unsent_at
         for piece in islice(self.unsent, 1 if self.session.secure else PIECES):
@@ -146,12 +171,15 @@ class Connection(Recipient):
             pieces[0] = memoryview(pieces[0])[self.unsent_at :]
         return pieces, min(size, most)
 
-
-def _join_first(unsent: deque[bytes]) -> None:
-    """Join the small pieces in front, so that a long queue costs few system calls."""
-    size = 0
-    small: list[bytes] = []
-    while unsent and (size := size + len(unsent[0])) <= JOIN:
-        small.append(unsent.popleft())
-    if small:
-        unsent.appendleft(b"".join(small))
+    def _join_first(self) -> None:
+        """Join the small pieces in front, so that a long queue costs few system calls."""
+        unsent, size = self.unsent, 0
+        small: list[bytes] = []
+        while unsent and (size := size + len(unsent[0])) <= JOIN:
+            small.append(unsent.popleft())
+        if small:
+            self._uncount(small)
+            unsent.appendleft(b"".join(small))
+            if self._counted:
+                self._memory.add((unsent[0],))
+                self._counted += 1

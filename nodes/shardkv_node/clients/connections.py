@@ -76,6 +76,7 @@ class Connections:
         if session.relay and (has_left or connection.ended):
             self._resets.add(fd)
         connection.sock.close()
+        connection.discard_unsent()
         self.writers -= bool(connection.interest & WRITE)
         del self.by_fd[fd]
         del self.by_session[session.id]
@@ -122,6 +123,7 @@ class Connections:
             self._stats.peak_output = max(self._stats.peak_output, session.unsent)
         limits = self._engine.clients.limits
         limits.weigh(session)
+        connection.count_unsent()
         if connection.unsent and limits.output_exceeded(session, stopwatch()):
             limits.cut_off(session)
             return

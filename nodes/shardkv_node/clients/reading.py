@@ -154,6 +154,10 @@ class Reader:
             parser.max_bulk = sys.maxsize
         parser.authenticated |= session.authenticated  # it may have logged in on the fast path
         requests = parser.feed(data)
+        was_pending = session.query_pending
+        if was_pending and requests:
+            session.query_pending = parser.pending  # Eviction must not make room for a stored value a second time.
+            self._engine.clients.limits.weigh(session)
         if len(requests) > BATCH:
             if session.held:
                 self._engine.hold_back(session, requests)
@@ -168,7 +172,7 @@ class Reader:
                 self._parse_after_auth(connection)
         if not parser.between_requests:
             self._check_unparsed(connection)
-        elif session.query_pending:
+        elif was_pending:
             session.query_pending = 0
             self._engine.clients.limits.weigh(session)
             if session.bulky:

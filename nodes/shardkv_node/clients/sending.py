@@ -7,7 +7,7 @@ from dataclasses import replace
 from math import inf
 from typing import TYPE_CHECKING, Final
 
-from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, revealed_in
+from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, join_small, revealed_in
 
 from ..process.clock import stopwatch
 from .connection import JOIN, SEND, SEND_LEAST
@@ -46,6 +46,7 @@ class Sender:
         self._stream = engine.replication.history.stream.pieces  #: writes not yet sent to replicas
         self.commit: Callable[[], None] | None = None  #: writes the AOF; called before replies are sent
         self.held: HeldReplies[Connection] = HeldReplies(engine.replication.quorum_acks)
+        engine.clients.limits.output.held = self.held.pieces
         #: the clients whose last command was slow, each with their count of commands and with when that one began
         self._slow: dict[Connection, tuple[int, float]] = {}
 
@@ -88,7 +89,11 @@ class Sender:
         if offset == AT_ONCE:
             self._send_now(connection)
             return
-        held.keep(connection, b"".join(out), offset, now)
+        pieces = join_small(out)
+        if len(pieces) > 1 and not self._engine.clients.limits.admits(connection.session, sum(map(len, pieces))):
+            return  # The pieces are released one by one, but the limit is for all together.
+        for piece in pieces:
+            held.keep(connection, piece, offset, now)
         out.clear()
         if connection.held >= UNREAD_MAX or offset - held.acks.released > unacknowledged_limit(held, now):
             self.pause_input(connection)
@@ -182,7 +187,7 @@ class Sender:
         for connection, (commands, began) in list(self._slow.items()):
             is_last = connection.session.commands == commands and not connection.session.closed
             if is_last and (replies := self.held.take_early(connection, began)):
-                self.release(connection, b"".join(replies))
+                self.release(connection, *replies)
             if not (is_last and connection.held):
                 del self._slow[connection]
 
@@ -208,13 +213,13 @@ class Sender:
         yield from filter(None, (by_session.get(session.id) for session in unanswered))
         yield from (each for each in by_session.values() if each.held and each.session.tracking is not None)
 
-    def release(self, connection: Connection, data: bytes) -> None:
+    def release(self, connection: Connection, *pieces: bytes) -> None:
         """Send a held reply, but none of the client's later replies."""
         session = connection.session
-        self._count_released(connection, len(data))
+        self._count_released(connection, sum(map(len, pieces)))
         if session.closed:
             return
-        later, session.out[:] = session.out.copy(), (data,)
+        later, session.out[:] = session.out.copy(), pieces
         if session.plain and not later:
             self._send_now(connection)  # a plain session is not closing
             return

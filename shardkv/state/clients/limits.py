@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
 from ..session import SESSION_BYTES
+from .output_memory import OutputMemory
 
 if TYPE_CHECKING:
     from ...config import Config
@@ -32,7 +33,7 @@ _LEAST: Final = 128 * 1024
 class ClientLimits:
     """The limits of one engine's clients."""
 
-    __slots__ = ("_config", "_queues", "_sessions", "_stats", "_weights", "_world", "total")
+    __slots__ = ("_config", "_queues", "_sessions", "_stats", "_weights", "_world", "output", "total")
 
     def __init__(self, config: Config, world: World, stats: Stats, sessions: dict[int, Session]) -> None:
         self._config = config
@@ -42,7 +43,8 @@ class ClientLimits:
         self._weights: dict[Session, int] = {}  #: only clients with non-empty buffers
         #: for the clients with a long queue in MULTI: the queue's id, how many requests are counted, and their overhead
         self._queues: dict[Session, tuple[int, int, int]] = {}
-        self.total = 0  #: of all buffers
+        self.total = 0  #: of all buffers, as if clients shared no output
+        self.output = OutputMemory()
 
     # ---- one client
 
@@ -149,10 +151,12 @@ class ClientLimits:
         for session in list(self._queues):
             self.weigh(session)
 
-    def total_without(self, sessions: Iterable[Session]) -> int:
-        """``total``, less what it has for these clients."""
+    def memory(self) -> int:
+        """The memory of the buffers of all clients but replicas. Output that they share counts once."""
         self._weigh_queues()
-        return self.total - sum(self._weights.get(session, 0) for session in sessions)
+        weights = self._weights.items()
+        input_bytes = sum(max(0, weight - session.unsent) for session, weight in weights if not session.is_replica)
+        return input_bytes + self.output.measure()
 
     def forget(self, session: Session) -> None:
         """Drop a disconnected client."""

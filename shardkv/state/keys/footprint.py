@@ -43,6 +43,7 @@ class Footprint:
         self._limits = limits
         self.overheads: list[Callable[[], int]] = []  #: the bytes held by scripts, services and other parts
         self.beside = STARTUP  #: what counts against the limit, other than keys and their tables
+        self._buffers = 0  #: the total of the clients' buffers at the last measurement
 
     @property
     def used(self) -> int:
@@ -58,16 +59,21 @@ class Footprint:
             found += (0 if session is None else session.unsent) + replica.queued
         return found
 
+    @property
+    def released(self) -> int:
+        """By how much the clients' buffers have shrunk since the last measurement."""
+        return self._buffers - self._limits.total
+
     def measure(self) -> None:
         """Bring ``beside`` up to date."""
         backlog = self._history.backlog
-        replicas = filter(None, map(self._sessions.get, self._primary.replicas))
         self.beside = (
             STARTUP
             + sum(database.layout_bytes for database in self._databases.opened if database.index and database.size)
             + sum(database.schedule_bytes for database in self._databases.opened)
-            + self._limits.total_without(replicas)
+            + self._limits.memory()
             + SESSION_BYTES * len(self._sessions)
             + (0 if backlog is None else backlog.length)
             + sum(size() for size in self.overheads)
         )
+        self._buffers = self._limits.total

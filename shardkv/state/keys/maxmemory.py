@@ -181,7 +181,7 @@ class MemoryLimit:
             return True
         if self._overdue:
             self._free_overdue()
-        elif abs(accounting.size - self._measured) * MEASURED_SHARE > self._measured:
+        elif self._is_measurement_outdated():
             self.measure()
         # Memory that is about to be freed is no reason to evict keys or to refuse writes.
         limit, early_limit = accounting.limit + self._overdue, accounting.early_limit + self._overdue
@@ -197,6 +197,11 @@ class MemoryLimit:
         elif self._exceeded_since is None:
             self._exceeded_since = self._time.stopwatch()
         return not self.starved
+
+    def _is_measurement_outdated(self) -> bool:
+        """A large value that has just left its client's buffer for a key must not count in both places."""
+        has_changed = abs(self.accounting.size - self._measured) * MEASURED_SHARE > self._measured
+        return has_changed or self.footprint.released > SPARE_BYTES
 
     def _free_overdue(self) -> None:
         stopwatch = self._time.stopwatch

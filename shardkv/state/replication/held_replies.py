@@ -14,10 +14,12 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
+from itertools import groupby
 from typing import Final, Generic, TypeVar
 
 from ...cluster.quorum.in_sync import AwaitCopies
 from ...extensions import SharedField
+from ...resp.encoder import LARGE
 from .quorum_acks import QuorumAcks
 
 #: In place of an offset: the output need not wait.
@@ -38,6 +40,7 @@ class ReadReply(bytes):
     """A piece of a session's output that can reveal only these keys."""
 
     keys: list[bytes]
+    next_id = 0  #: the ``id`` of the next piece, if the same holds for it. Marking a large string itself would copy it
 
 
 def read_reply(data: bytes, keys: list[bytes]) -> ReadReply:
@@ -47,19 +50,42 @@ def read_reply(data: bytes, keys: list[bytes]) -> ReadReply:
     return reply
 
 
+def join_small(out: list[bytes]) -> list[bytes]:
+    """Join the pieces of output, except for the large ones, which keys and other clients may share."""
+    if sum(map(len, out)) <= LARGE:
+        return [b"".join(out)]
+    pieces: list[bytes] = []
+    for is_large, run in groupby(out, lambda piece: len(piece) > LARGE and type(piece) is bytes):
+        pieces += run if is_large else [b"".join(run)]
+    return pieces
+
+
 def mark_replies(out: list[bytes], start: int, keys: list[bytes] | None) -> None:
     """Mark a session's output from this index on, unless it can reveal any key."""
-    if keys is not None and len(out) > start:
-        out[start:] = [read_reply(b"".join(out[start:]), keys)]
+    if keys is None or len(out) <= start:
+        return
+    marked: list[bytes] = []
+    for piece in join_small(out[start:]):
+        if len(piece) > LARGE and marked and isinstance(marked[-1], ReadReply):
+            marked[-1].next_id = id(piece)
+            marked.append(piece)
+        else:
+            marked.append(read_reply(piece, keys))
+    out[start:] = marked
 
 
 def revealed_in(out: list[bytes]) -> list[bytes] | None:
     """The keys that a session's output can reveal; None if it can reveal any."""
     keys: list[bytes] = []
+    next_id = 0
     for piece in out:
-        if not isinstance(piece, ReadReply):
+        if isinstance(piece, ReadReply):
+            keys += piece.keys
+            next_id = piece.next_id
+        elif id(piece) == next_id:
+            next_id = 0
+        else:
             return None
-        keys += piece.keys
     return keys
 
 
@@ -104,6 +130,10 @@ class HeldReplies(Generic[Client]):
             queue[at - 1][2].append((client, data))
         else:
             queue.insert(at, (offset, now, [(client, data)]))
+
+    def pieces(self) -> Iterator[bytes]:
+        """All output that is held."""
+        return (data for _, _, replies in self.queue for _, data in replies)
 
     def due(self) -> Iterator[tuple[Client, bytes]]:
         """Remove and yield the replies that are safe now."""

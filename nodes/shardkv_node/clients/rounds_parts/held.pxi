@@ -59,7 +59,7 @@ cdef int send_due(Rounds rounds) except -1:
             sent = send_held(rounds, <PyObject *>connection, data)
             if sent < len(data):
                 rounds.fast_path.called_python = True
-                rounds.sender.release(connection, data[sent:])
+                rounds.sender.release(connection, data[sent:] if sent else data)
     return 0
 
 
@@ -72,6 +72,7 @@ cdef Py_ssize_t send_held(Rounds rounds, PyObject *connection, bytes data) excep
         or field_int(connection, HELD_BEFORE_INPUT)  # ``Sender.release`` counts the bytes.
         or client.place == RUNNING  # The channel is needed for the next reply.
         or not (field_bool(client.session, ON_FAST_PATH) or rounds.fast_path.is_blocked(client.session))
+        or len(data) > PUSHED_MOST  # Other clients may share it, and its unsent rest would be a copy.
         or len(data) >= rounds.fast_path.long_output
     ):
         return 0

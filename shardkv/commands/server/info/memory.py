@@ -87,10 +87,10 @@ def _buffers(ctx: Context) -> Fields:
     """The backlog, and the buffers of replicas and of other clients."""
     backlog = ctx.replication.history.backlog
     kept = 0 if backlog is None else backlog.length
-    normal, held = 0, [0]
+    normal, held = ctx.clients.limits.output.measure(), [0]
     for session in ctx.clients.sessions.notable_ones():
         if not session.is_replica:
-            normal += session.unsent + session.query_pending
+            normal += session.query_pending
         elif session.replica is not None:
             held.append(session.unsent + session.replica.queued)
     return [
