@@ -11,7 +11,7 @@ from ..values.pack_format cimport AS_TIMED_HASH
 from .hash_slots cimport slot_of
 from .table.compact cimport (
     AS_OBJECT, Bucket, Entry, Key, KeyTable, delete_entry, entry_of, find_entry, key_of, key_size_of, prefetch_bucket,
-    scan_bucket,
+    scan_bucket, value_size_of, weight_of,
 )
 
 cdef extern from *:
@@ -88,11 +88,29 @@ def gather(tables, bytearray occupied, uint64_t cursor, Py_ssize_t count):
     return inner << SLOT_BITS | slot, keys, stamps
 
 
-def worth_least(keys, array.array worths not None, long long least, Py_ssize_t count):
+def worth_between(keys, array.array worths not None, long long lowest, long long highest, Py_ssize_t count):
     """See ``lru_walk``."""
     cdef Py_ssize_t i
+    cdef list chosen = []
     assert worths.typecode == "q"
-    return [keys[i] for i in range(min(len(keys), len(worths))) if worths.data.as_longlongs[i] <= least][:count]
+    for i in range(min(len(keys), len(worths))):
+        if lowest <= worths.data.as_longlongs[i] <= highest and len(chosen) < count:
+            chosen.append(keys[i])
+    return chosen
+
+
+def enough_keys(tables, list keys not None, double size):
+    """See ``bulk_delete``."""
+    cdef Py_ssize_t count = 0
+    cdef Entry *entry
+    cdef bytes name
+    while size > 0 and count < len(keys):
+        name = keys[count]
+        count += 1
+        entry = find_entry(<KeyTable?>tables[slot_of(name, len(name))], Key(name, len(name)))
+        if entry != NULL:
+            size -= sizeof(Entry) + len(name) + (weight_of(entry) if entry.kind == AS_OBJECT else value_size_of(entry))
+    return keys[:count]
 
 
 def delete_embedded(tables, list keys):

@@ -1,6 +1,7 @@
 """The stamps of keys under the LRU, LRM and LFU policies: when, or how often, each key was used.
 
 A stamp is a positive number that the key's table stores. Eviction ranks keys by the *worth* that follows from it.
+A stamp means the same in every database, because eviction ranks the keys of all databases together.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
 
 #: LRU stamps count in units of 2**4 = 16 milliseconds.
 SHIFT: Final = 4
-#: The LRU stamp at the time when the policy is set: the middle of the range, 139 years from either end.
+#: The LRU stamp at Unix time 0: the middle of the range, 139 years from either end.
 ORIGIN: Final = 1 << 38
 
 #: The LFU counter of a new key, and the highest.
@@ -102,15 +103,11 @@ class Usage:
 class Recency(Usage):
     """LRU: a stamp is the time of the last use."""
 
-    __slots__ = ("_since",)
-
-    def __init__(self, clock: Clock) -> None:
-        super().__init__(clock)
-        self._since = clock.now
+    __slots__ = ()
 
     def stamp_at(self, time: int) -> int:
         """See ``Usage``."""
-        return ORIGIN + (time - self._since >> SHIFT)
+        return ORIGIN + (time >> SHIFT)
 
     def idle_seconds(self, slot: int, key: bytes) -> int | None:
         """The idle time of a key, or None if it has no stamp."""

@@ -67,10 +67,11 @@ class Walk:
         elif bisect_left(ranking, least) * step >= count // 2 > 0:
             least -= 1  # or kept together, if there are too many
         found = []
-        for database, keys, worths in examined:
-            chosen = worth_least(keys, worths, least, count)
-            count -= len(chosen)
-            found.append((database, chosen))
+        for lowest, highest in (0, least - 1), (least, least):  # Ties must not displace keys that are worth less.
+            for database, keys, worths in examined:
+                if chosen := worth_between(keys, worths, lowest, highest, count):
+                    count -= len(chosen)
+                    found.append((database, chosen))
         return found
 
 
@@ -92,11 +93,11 @@ def gather(
     return inner << SLOT_BITS | slot, keys, stamps
 
 
-def worth_least(keys: Sequence[bytes], worths: array[int], least: int, count: int) -> list[bytes]:
-    """The first ``count`` keys whose worth is at most ``least``."""
-    return [key for key, worth in zip(keys, worths, strict=True) if worth <= least][:count]
+def worth_between(keys: Sequence[bytes], worths: array[int], lowest: int, highest: int, count: int) -> list[bytes]:
+    """The first ``count`` keys whose worth is in this range, which includes both ends."""
+    return [key for key, worth in zip(keys, worths, strict=True) if lowest <= worth <= highest][:count]
 
 
 if not TYPE_CHECKING and is_compiled(".eviction_kernels", __package__):
     from .eviction_kernels import gather as gather
-    from .eviction_kernels import worth_least as worth_least
+    from .eviction_kernels import worth_between as worth_between

@@ -42,7 +42,7 @@ _PLACES: Final = (1 << _PLACE_BITS) - 1
 class Drawing:
     """Chooses keys by one order: lru, lfu, ttl or random. ``volatile``: only keys with a TTL."""
 
-    __slots__ = ("_known", "_order", "_pool", "_random", "_rng", "_size", "_turn", "_volatile")
+    __slots__ = ("_known", "_order", "_pool", "_random", "_rng", "_size", "_volatile")
 
     def __init__(self, order: str, rng: Random, *, volatile: bool) -> None:
         self._order = order
@@ -53,7 +53,6 @@ class Drawing:
         self._pool: dict[Database, list[bytes]] = {}
         #: by database what ``_known_slots`` has found, and how many draws it is good for
         self._known: dict[Database, tuple[tuple[list[int], list[int]], int]] = {}
-        self._turn = 0  #: the next database for random eviction
 
     def choose(self, databases: Sequence[Database], samples: int, count: int) -> list[Batch]:
         """Up to ``count`` keys to evict by database, worst first, possibly with duplicates or deleted keys."""
@@ -69,9 +68,8 @@ class Drawing:
         return database.expiring if self._volatile else database.size
 
     def _random_keys(self, databases: Sequence[Database], count: int) -> Batch:
-        """The databases take turns."""
-        self._turn += 1
-        database = databases[self._turn % len(databases)]
+        """Each database is as likely as any other to lose keys, as in Redis."""
+        database = self._rng.choice(databases)
         keys: list[bytes] = []
         self._judge(database, count, keys, [])
         self._rng.shuffle(keys)
@@ -162,13 +160,14 @@ class Drawing:
                 continue
             refused += 1
             if refused > _REFUSALS:
+                del self._known[database]  # The keys may be in other slots by now.
                 return
 
     def _known_slots(self, database: Database) -> tuple[list[int], list[int]]:
         """Cached lists of the small and the large slots that have evictable keys."""
         known, draws = self._known.get(database, (([], []), 0))
         if draws == 0:
-            sizes = {slot: size for slot, size in enumerate(map(self._size, database.values)) if size}
+            sizes = {slot: size for slot in database.live if (size := self._size(database.values[slot]))}
             large = [slot for slot, size in sizes.items() if size > LARGE_SLOT]
             known, draws = ([slot for slot, size in sizes.items() if size <= LARGE_SLOT], large), _DRAWS
         # With few slots the cache goes stale quickly.

@@ -101,9 +101,15 @@ def stored_revisions(loader: RdbLoader) -> Definitions:
 
 
 def load_aside(
-    path: Path, config: Config, now: int, served: bytearray, *, keep_expired: bool = False
+    path: Path,
+    config: Config,
+    now: int,
+    served: bytearray,
+    *,
+    keep_expired: bool = False,
+    on_open: Callable[[Database], None] = lambda database: None,
 ) -> tuple[RdbLoader, dict[int, Database]]:
-    """Load a file synchronously into separate databases. Raises LoadFault."""
+    """Load a file synchronously into separate databases. ``on_open`` gets each before its keys. Raises LoadFault."""
     found: dict[int, Database] = {}
 
     def database(index: int) -> Database:
@@ -111,6 +117,7 @@ def load_aside(
             raise LookupError(index)
         if index not in found:
             found[index] = Database(index, served)
+            on_open(found[index])
         return found[index]
 
     file = open_snapshot(path)

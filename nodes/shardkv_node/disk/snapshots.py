@@ -304,7 +304,12 @@ class Snapshots:
         engine = self._engine
         is_replicated = engine.replication.is_replica or engine.replication.history.backlog is not None
         loader, found = load_aside(
-            self.path, self._config, engine.time.now, engine.sharding.served, keep_expired=is_replicated
+            self.path,
+            self._config,
+            engine.time.now,
+            engine.sharding.served,
+            keep_expired=is_replicated,
+            on_open=engine.keys.memory.adopt,
         )
         if not flush and not merge:
             self._refuse_known(found)

@@ -196,7 +196,7 @@ def _rename(ctx: Context, name: bytes, new: bytes, *, replace: bool) -> bool:
     require_linked_keys(ctx, name, held)
     if old is not None:
         ctx.db.discard(new)
-    _settle(ctx, new, held, _detach(ctx.db, name))
+    _settle(ctx, new, held, *_detach(ctx.db, name))
     ctx.touch(name, "rename_from")
     ctx.touch(new, "rename_to", changes=0)
     ctx.overwritten(new, old, held)
@@ -205,16 +205,17 @@ def _rename(ctx: Context, name: bytes, new: bytes, *, replace: bool) -> bool:
     return True
 
 
-def _detach(database: Database, name: bytes) -> int | None:
-    """Remove a key and return its expiry."""
-    expires_at = database.expiry(name)
+def _detach(database: Database, name: bytes) -> tuple[int | None, int]:
+    """Remove a key, and return its expiry and its LFU counter."""
+    kept = database.expiry(name), database.frequency(name)
     database.remove(name)
-    return expires_at
+    return kept
 
 
-def _settle(ctx: Context, name: bytes, held: Any, expires_at: int | None) -> None:
+def _settle(ctx: Context, name: bytes, held: Any, expires_at: int | None, frequency: int | None = None) -> None:
     """Store a moved or copied value under a new key."""
     ctx.create(name, held)
+    ctx.db.mark(name, ctx.now // 1000, None, frequency)
     if expires_at is not None:
         ctx.expire_at(name, expires_at)
 
@@ -298,7 +299,7 @@ def move(ctx: Context, words: list[bytes]) -> int:
             held = copied(held)
             ctx.replicate(b"COPY", name, name, b"DB", b"%d" % target.index, db=here)
             ctx.replicate(b"DEL", name, db=here)
-        _settle(ctx, name, held, _detach(here, name))
+        _settle(ctx, name, held, *_detach(here, name))
     ctx.touch(name, "move_from")
     with Elsewhere(ctx, target):
         ctx.touch(name, "move_to", changes=0)

@@ -7,7 +7,7 @@ from math import inf
 from typing import TYPE_CHECKING, Final
 
 from ...config import Config
-from ...keyspace.bulk_delete import delete_keys
+from ...keyspace.bulk_delete import delete_keys, enough_keys
 from ...keyspace.eviction import Policy, eviction
 from ..batch_time import BatchTime
 from ..observers.observers import Observers
@@ -84,18 +84,26 @@ class Evicting:
         wanted = int((size - target) * keys / size) + 1  # assuming keys of average size
         wanted += wanted // 4  # a margin, to avoid a tiny last batch
         found = 0
-        for database, chosen in self._eviction.choose(
-            self._databases.opened, samples, min(wanted, -(-LOOKED_AT // samples))
-        ):
+        count = min(wanted, -(-LOOKED_AT // samples))
+        for database, chosen in self._eviction.choose(self._shuffled_databases(), samples, count):
             if self._locks.holds:
                 chosen = [key for key in chosen if not self._locks.covers(key)]
             if database.in_transit:
                 chosen = [key for key in chosen if not database.is_in_transit(key)]
-            gone = self._evict_keys(database, chosen)
+            excess = self._databases.accounting.size - target
+            gone = self._evict_keys(database, enough_keys(database.values, chosen, excess))
             if gone:
                 self._report(database, gone)
                 found += len(gone)
         return found
+
+    def _shuffled_databases(self) -> list[Database]:
+        """The databases that have keys. Among equal keys those of the first are evicted, so the chance of a database to
+        come first is its share of the keys."""
+        databases = [database for database in self._databases.opened if database.size]
+        if len(databases) > 1:
+            databases.sort(key=lambda database: self._rng.expovariate(database.size))
+        return databases
 
     def _evict_keys(self, database: Database, keys: Sequence[bytes]) -> Sequence[bytes]:
         """Delete keys. Returns those that existed."""

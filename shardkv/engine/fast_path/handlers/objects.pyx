@@ -109,6 +109,8 @@ cdef int copy(FastPath fast_path, Request *request) except -1:
 
 
 cdef int rename(FastPath fast_path, Request *request) except -1:
+    if fast_path.usage != NULL and not fast_path.recent_stamp:  # An LFU counter has to move with the key.
+        return FALLBACK
     if not duplicate(fast_path, request, True):
         return FALLBACK
     fast_path.remove(request)
