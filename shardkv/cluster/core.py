@@ -422,6 +422,7 @@ class Core:
                 shared=self.settings.shared_digest,
                 takes_secret=self.settings.has_secret,
                 replica_port=me.replica_port,
+                metrics_port=me.metrics_port,
                 process=self.process,
                 hint=self.settings.last_hint,
                 version=VERSION,

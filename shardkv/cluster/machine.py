@@ -379,6 +379,7 @@ class ClusterMachine:
         before, core.settings = core.settings, settings
         self._announce_self()
         has_new_ports = (before.endpoint_port, before.replica_port) != (settings.endpoint_port, settings.replica_port)
+        has_new_ports |= before.metrics_port != settings.metrics_port
         has_new_hints = 0 < before.hint_chains < settings.hint_chains  # A slow request may precede the next message.
         if has_new_ports or has_new_hints:
             announce(core)
@@ -445,6 +446,7 @@ class ClusterMachine:
                 zone=settings.zone,
                 endpoint_port=settings.endpoint_port,
                 replica_port=settings.replica_port,
+                metrics_port=settings.metrics_port,
                 shard_id=me.shard_id or me.id,
                 flags=me.flags & ~NOFAILOVER | (NOFAILOVER if settings.no_failover else 0),
             )

@@ -362,9 +362,10 @@ def _learn_names(core: Core, node: Node, header: Header) -> None:
         "zone": header.zone,
         "endpoint_port": header.endpoint_port,
         "replica_port": header.replica_port,
+        "metrics_port": header.metrics_port,
     }
     known = node.hostname, node.human_nodename, node.shard_id, node.zone, node.endpoint_port, node.replica_port
-    if known != tuple(announced.values()):
+    if (*known, node.metrics_port) != tuple(announced.values()):
         core.set_view(core.view.amend(node.id, **announced))
     me = core.view.me
     if me.primary == node.id and me.shard_id != shard:

@@ -71,6 +71,7 @@ class Node:
     zone: str = ""  #: availability zone, for clients that prefer nearby nodes
     endpoint_port: int = 0  #: 0: it has none (``front.py``)
     replica_port: int = 0  #: likewise. It is not in nodes.conf
+    metrics_port: int = 0  #: 0: it has none, or has not been heard yet. It is not in nodes.conf either
 
     @property
     def is_primary(self) -> bool:

@@ -44,6 +44,7 @@ class Settings:
     zone: str = ""
     endpoint_port: int = 0
     replica_port: int = 0
+    metrics_port: int = 0
     relay_key: bytes = b""
     """The key with which other nodes sign the connections that they relay to this one (``front.py``)."""
     shared_digest: bytes = b""

@@ -459,7 +459,7 @@ class ClusterNode:
     def _options_changed(self, names: frozenset[str]) -> None:
         self._proxy.configure()
         self.endpoint.update_ports()
-        if names & {"port", "tls-port", "endpoint-port", "availability-zone", "durability"} or any(
+        if names & {"port", "tls-port", "endpoint-port", "metrics-port", "availability-zone", "durability"} or any(
             name.startswith(("cluster-", "min-replicas-")) for name in names
         ):
             self.bus.limits = replace(self.bus.limits, sendbuf=self._config.cluster_link_sendbuf_limit)

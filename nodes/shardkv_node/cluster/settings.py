@@ -39,6 +39,7 @@ def settings_of(config: Config, relay_key: bytes = b"", shared_digest: bytes = b
         zone=config.availability_zone if valid_name(config.availability_zone) else "",
         endpoint_port=config.endpoint_port,
         replica_port=replica_port,
+        metrics_port=config.metrics_port,
         relay_key=relay_key,
         shared_digest=shared_digest,
         has_secret=bool(config.cluster_auth_secret),

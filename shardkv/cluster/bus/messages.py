@@ -91,6 +91,7 @@ class Header:
     """The sender's version of the bus. Versions before 0.8.0 do not send it."""
     summary: bytes = b""
     """The summary of the sender's view, if it has a voter list (``summary.py``)."""
+    metrics_port: int = 0
 
 
 @dataclass(slots=True)

@@ -72,6 +72,7 @@ def valid_header(header: Header) -> bool:
         and valid_name(header.zone)
         and 0 <= header.endpoint_port < 65536
         and 0 <= header.replica_port < 65536
+        and 0 <= header.metrics_port < 65536
         and (header.voters is None or valid_voters(header.voters, header.current_epoch))
     )
 
