@@ -107,7 +107,7 @@ def assemble(
     limits = ClientLimits(config, world, stats, sessions)
     transactions = Transactions(sharding, databases, instruments, limits, access, watches, commands)
     ctx.clients = clients = Clients(
-        readiness, time, stats, sessions, sharding, databases, limits, access, observers, transactions
+        readiness, time, stats, sessions, sharding, databases, limits, access, observers, transactions, instruments
     )
 
     expiring = Expiring(config, call, readiness, time, databases, propagation, statistics, observers, sharding.locks)
@@ -153,7 +153,17 @@ def assemble(
     footprint.overheads += [ctx.scripts.memory, lambda: sum(services.memory().values())]
     footprint.overheads += [services.feed.memory, messages.tracking.memory, waiting.memory, access.users.memory]
     ctx.stepped = partial(
-        SteppedCommand, call, readiness, time, sharding, propagation, waiting, commands, services, downstream
+        SteppedCommand,
+        call,
+        readiness,
+        time,
+        sharding,
+        propagation,
+        waiting,
+        commands,
+        services,
+        downstream,
+        instruments,
     )
     modules.on_change = partial(_use_table, ctx)
 

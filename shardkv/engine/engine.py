@@ -99,9 +99,13 @@ class Engine:
         """Run at most ``most`` of a session's waiting requests."""
         waiting = session.waiting
         if waiting and not session.held and not session.closed:
+            first, event, began = waiting[0], session.wait_event, session.wait_began
+            self.statistics.instruments.end_wait(session)
             self._run_for(session, [waiting.popleft() for _ in range(min(most, len(waiting)))])
             if not waiting:
                 session.waiting_bytes = 0
+            elif event and session.wait_event == event and waiting[0] is first:
+                session.wait_began = began  # The request was postponed again, so its wait goes on.
 
     def _run_for(self, session: Session, requests: list[list[bytes]]) -> None:
         ctx = self.context

@@ -10,6 +10,7 @@ from ..commands.server.protection import refusal_of
 from ..declaration.flags import Flags
 from ..declaration.spec import NOT_QUEUED, Command
 from ..errors import Loading, OutOfMemory, ReplyError
+from ..observation.latency import LEASE_WAIT
 from ..resp.replies import QUEUED
 from ..state.client_pause import POSTPONED
 from ..state.clients.reserve import INTRODUCTIONS, TOO_MANY_CLIENTS, is_privileged
@@ -116,7 +117,7 @@ def has_lease(ctx: Context, session: Session, command: Command, words: list[byte
     if session.is_primary or session.is_replica:
         return None
     if order.renewing:
-        ctx.readiness.pausing.hold(session, words)
+        ctx.readiness.pausing.hold(session, words, LEASE_WAIT)
         return POSTPONED
     return ReplyError(NO_LEASE) if order.lacks_lease and ctx.scripts.store.writes(session, command, words) else None
 

@@ -77,4 +77,6 @@ class Processor:
         answer = check(self._context, session, command, words)
         if answer is None:
             return self._commands.call(session, command, words)
+        if answer is POSTPONED:
+            session.wait_began = self._time.stopwatch()
         return reject(self._context, session, command, answer) if isinstance(answer, ReplyError) else answer

@@ -6,6 +6,8 @@ aof-rename; rdb-unlink-temp-file; active-defrag-cycle. Some of Redis's events ne
 eviction-lazyfree (large values are always freed in small steps), while-blocked-cron (timers are tasks of their own) and
 module-acquire-GIL (modules have no threads; a slice of their background work is module-job).
 
+Four further events are the waits that shardkv adds to a request, while the node itself keeps running.
+
 Times are Unix seconds and durations are milliseconds. Each event keeps its last ``SAMPLES`` spikes, and only the
 longest within any one second.
 """
@@ -13,9 +15,15 @@ longest within any one second.
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable, Iterable
 from typing import Final
 
 from .sparkline import Sample, sparkline
+
+QUORUM_WAIT: Final = "quorum-wait"
+LEASE_WAIT: Final = "lease-wait"
+HANDOVER_WAIT: Final = "handover-wait"
+LOCK_WAIT: Final = "lock-wait"
 
 SAMPLES: Final = 160
 #: A graph shows this many of the latest spikes.
@@ -29,11 +37,12 @@ _DAY: Final = 24 * _HOUR
 class Spikes:
     """The latency spikes of one event."""
 
-    __slots__ = ("longest", "samples")
+    __slots__ = ("longest", "replicas", "samples")
 
     def __init__(self) -> None:
         self.samples: deque[tuple[int, int]] = deque(maxlen=SAMPLES)  #: (when, how long), the oldest first
         self.longest = 0  #: since the last reset
+        self.replicas: dict[str, int] = {}  #: the longest wait for each replica, by its node ID
 
     def add(self, at: int, duration: int) -> None:
         """Record a spike."""
@@ -51,9 +60,12 @@ class LatencyMonitor:
     def __init__(self) -> None:
         self.events: dict[str, Spikes] = {}
 
-    def add(self, event: str, at: int, duration: int) -> None:
-        """Record a spike of ``duration`` milliseconds."""
-        self.events.setdefault(event, Spikes()).add(at, duration)
+    def add(self, event: str, at: int, duration: int, replicas: Iterable[str] = ()) -> None:
+        """Record a spike of ``duration`` milliseconds, with the node IDs of the replicas that have caused it."""
+        spikes = self.events.setdefault(event, Spikes())
+        spikes.add(at, duration)
+        for replica in replicas:
+            spikes.replicas[replica] = max(duration, spikes.replicas.get(replica, 0))
 
     def latest(self) -> list[tuple[str, int, int, int]]:
         """Each event with the time and duration of its last spike, and its longest duration."""
@@ -82,8 +94,8 @@ class LatencyMonitor:
         )
         return header + sparkline([Sample(duration, age(now - at)) for at, duration in shown])
 
-    def report(self, threshold: int) -> str:
-        """The LATENCY DOCTOR report: statistics for each event, and advice."""
+    def report(self, threshold: int, name_of: Callable[[str], str] = str) -> str:
+        """The LATENCY DOCTOR report: statistics for each event, and advice. ``name_of`` describes a node ID."""
         if not threshold:
             return (
                 "Latency monitoring is off on this node. Turn it on with CONFIG SET latency-monitor-threshold "
@@ -102,6 +114,8 @@ class LatencyMonitor:
                 f"{place}. {event}: {len(durations)} times (mean {mean:.0f} ms, mean deviation {spread:.0f} ms, one "
                 f"every {period:.0f} s). All-time maximum: {spikes.longest} ms."
             )
+            for replica, longest in sorted(spikes.replicas.items(), key=lambda item: -item[1]):
+                lines.append(f"   Replies have waited up to {longest} ms for the replica {name_of(replica)}.")
         advice = dict.fromkeys(text for event in self.events for name, text in _ADVICE if event.startswith(name))
         if advice:
             lines.append("\nWhat may help:\n")
@@ -117,6 +131,17 @@ _ADVICE: Final = (
     ("aof", "The disk is slow: consider appendfsync everysec or no, and no-appendfsync-on-rewrite."),
     ("expire", "Many keys expire at the same time: spread out their TTLs."),
     ("eviction", "Memory is full all the time: raise maxmemory, or lower maxmemory-eviction-tenacity."),
+    (
+        QUORUM_WAIT,
+        "Writes waited for the in-sync replicas: check their CPU, disk and network. If this node had slow commands or "
+        "a slow disk at the same time, it may only have read their acknowledgements late.",
+    ),
+    (LEASE_WAIT, "This primary waited for its lease: look for stalls of this node, and check its links to the voters."),
+    (
+        HANDOVER_WAIT,
+        "Requests waited while slots changed their owner: check the other node of the migration or failover.",
+    ),
+    (LOCK_WAIT, "Transactions across shards kept keys locked: give keys that are used together the same hash tag."),
 )
 
 

@@ -6,6 +6,7 @@ from enum import Enum
 from typing import Final
 
 from ..declaration.spec import Command
+from ..observation.latency import HANDOVER_WAIT, QUORUM_WAIT
 from .scripting.store import ScriptStore
 from .session import Session
 
@@ -73,11 +74,16 @@ class Pause:
             return False
         return not self.writes_only or scripts.may_write(session, command, words)
 
-    def hold(self, session: Session, words: list[bytes]) -> None:
+    @property
+    def event(self) -> str:
+        """The latency event of a request that is postponed now. CLIENT PAUSE and a shutdown have none, as in Redis."""
+        if Reason.FAILOVER in self._ends or Reason.DEMOTION in self._ends:
+            return HANDOVER_WAIT
+        return QUORUM_WAIT if Reason.REPLICAS in self._ends else ""
+
+    def hold(self, session: Session, words: list[bytes], event: str = "") -> None:
         """Postpone a request. It is the client's first to run after the pause."""
-        session.waiting.appendleft(words)
-        session.postponed = True
-        session.refresh()
+        session.postpone(words, event or self.event)
         self.held.append(session)
 
     def forget(self, session: Session) -> None:

@@ -143,6 +143,8 @@ class Session:
     # ---- waiting
     blocked: SharedField[Blocked | None] = None
     postponed: SharedField[bool] = False  #: held back by CLIENT PAUSE
+    wait_event: str = field(default="", kw_only=True)  #: the latency event of the postponed request, if it has one
+    wait_began: float = field(default=0.0, kw_only=True)  #: when that request was postponed, in monotonic seconds
     waiting: SharedField[deque[list[bytes]]] = field(default_factory=deque)  #: requests behind one that waits
     waiting_bytes: SharedField[int] = 0  #: the memory of ``waiting``
     # ---- output
@@ -208,6 +210,12 @@ class Session:
         if self.subscribed:
             return "pubsub"
         return "normal"
+
+    def postpone(self, words: list[bytes], event: str) -> None:
+        """Hold a request back, as the client's first to run afterwards. ``event`` names the wait for LATENCY."""
+        self.waiting.appendleft(words)
+        self.postponed, self.wait_event = True, event
+        self.refresh()
 
     def refresh(self) -> None:
         """Recompute ``mode``, ``plain`` and its variants after one of their inputs has changed."""

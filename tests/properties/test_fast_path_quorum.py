@@ -96,7 +96,7 @@ class Primary:
         if self.fast_path is None:
             yield from self.held.due()
             return
-        for replies in iter(self.fast_path.next_due, None):
+        for _, _, replies in iter(self.fast_path.next_due, None):
             for client, data in replies:
                 client.held -= len(data)
                 yield client, data

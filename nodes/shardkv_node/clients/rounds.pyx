@@ -10,6 +10,7 @@ This file has the loop. Its other jobs are included from ``rounds_parts``, to co
 import os
 
 cimport cython
+from cpython.array cimport array
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.exc cimport PyErr_CheckSignals
 from cpython.mem cimport PyMem_Free, PyMem_Malloc
@@ -36,6 +37,7 @@ from .system cimport (
 )
 
 from shardkv.engine.fast_path.replication import aof_marks
+from shardkv.observation.wait_histogram import BOUNDS
 from shardkv.persist.aof.checksums import FACTOR, RunningChecksum
 from shardkv.persist.aof.flushing import ALWAYS, Flushing
 from shardkv.persist.aof.state import AofState
@@ -128,6 +130,7 @@ cdef class Rounds(ClientTable):
     cdef object engine, config, replication, history, propagation, reactor, connections, sender, stats, locks
     cdef list answered, stream, unblocked
     cdef dict woken, postponed
+    cdef array wait_counts, wait_seconds  #: The arrays of ``Stats.quorum_waits``.
     cdef public double wait  #: How long a round waits for a request, in seconds.
     cdef public double round_seconds  #: How long the last round took.
     cdef object aof  #: The ``AofWriter``, or None.
@@ -163,6 +166,7 @@ cdef class Rounds(ClientTable):
         self.history, self.propagation = engine.replication.history, engine.replication.propagation
         self.quorum = FastPathQuorum(engine, sender.held)
         self.stats = engine.statistics.stats
+        self.wait_counts, self.wait_seconds = self.stats.quorum_waits.counts, self.stats.quorum_waits.seconds
         self.epoll = epoll
         self.tasks_fd = self.primary_fd = -1
         self.answered, self.unblocked = connections.answered, []

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
+from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Final
 
 from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, join_small, revealed_in
+from shardkv.state.replication.reply_waits import ReplyWaits
 
 from ..process.clock import stopwatch
 from .connection import JOIN, SEND, SEND_LEAST
@@ -47,6 +49,7 @@ class Sender:
         self.commit: Callable[[], None] | None = None  #: writes the AOF; called before replies are sent
         self.held: HeldReplies[Connection] = HeldReplies(engine.replication.quorum_acks)
         engine.clients.limits.output.held = self.held.pieces
+        self.waits = ReplyWaits(self.held, engine.statistics)
         #: the clients whose last command was slow, each with their count of commands and with when that one began
         self._slow: dict[Connection, tuple[int, float]] = {}
 
@@ -62,7 +65,7 @@ class Sender:
         if connections.rounds is not None:
             connections.rounds.send_due()
         elif self.held.queue:
-            for connection, data in self.held.due():
+            for connection, data in self.held.due(partial(self.waits.count, now=stopwatch())):
                 self.release(connection, data)
         self._send_each(answered)
         if self._slow:
@@ -195,6 +198,7 @@ class Sender:
         """Change what replies wait for, and cut off the clients whose replies will never be safe."""
         connections, downstream = self._connections, self._engine.replication.downstream
         downstream.flush()
+        self.waits.before_order(stopwatch())
         if order.renewing and not self.held.acks.waits and not any(unanswered()):
             order = replace(order, until=inf)  # No reply depends on the lease, and none will until it is renewed.
         if order.abandon:
@@ -205,6 +209,7 @@ class Sender:
                 connections.woken[connection.session] = None
                 self._count_released(connection, connection.held_before_input)
         downstream.await_copies(order)
+        self.waits.after_order(stopwatch())
 
     def _at_risk(self, unanswered: Iterable[Session]) -> Iterator[Connection]:
         """The connections of these sessions, and those of caching clients with held replies. During a refusal an

@@ -68,7 +68,13 @@ def latency_graph(ctx: Context, event: bytes) -> Verbatim:
 @command("LATENCY DOCTOR", flags=_FLAGS, group="server", since=_SINCE, tips=_ALL_NODES)
 def latency_doctor(ctx: Context) -> Verbatim:
     """Returns a readable report on latency spikes, with advice."""
-    return Verbatim(ctx.statistics.instruments.latency.report(ctx.config.latency_monitor_threshold).encode())
+
+    def name_of(node_id: str) -> str:
+        node = None if ctx.sharding.cluster is None else ctx.sharding.cluster.view.nodes.get(node_id)
+        return node_id if node is None else f"{node.ip}:{node.port or node.tls_port} ({node_id})"
+
+    report = ctx.statistics.instruments.latency.report(ctx.config.latency_monitor_threshold, name_of)
+    return Verbatim(report.encode("utf-8", "backslashreplace"))
 
 
 @command(

@@ -153,9 +153,7 @@ class Spanning:
         interests, shard_events = interests_of(command.name, words), self._machine.shard_events
         if interests <= shard_events.covered:
             return None
-        session.waiting.appendleft(words)
-        session.postponed = True
-        session.refresh()
+        session.postpone(words, event="")
 
         def extend() -> Waits[None]:
             yield from shard_events.extend(interests)

@@ -21,5 +21,5 @@ cdef class FastPathQuorum:
     cpdef bint may_send(self, double now) except -1
     cpdef long long awaited_offset(self, object client, list keys, double now) except -2
     cpdef int keep(self, object client, bytes data, long long offset, double now) except -1
-    cpdef list next_due(self)
+    cpdef tuple next_due(self)
     cpdef bint take_acks(self, object session, bytes data, long long now_ms, double now) except -1

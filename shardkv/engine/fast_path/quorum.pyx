@@ -319,13 +319,13 @@ cdef class FastPathQuorum:
             self.queue.insert(at, (offset, now, [(client, data)]))
         return 0
 
-    cpdef list next_due(self):
-        """Remove and return the oldest replies if they are safe, or else return None. This is one step of
+    cpdef tuple next_due(self):
+        """Remove and return the queue's first entry if it is safe, or else return None. This is one step of
         ``HeldReplies.due``. The caller subtracts each reply from its client's ``held``."""
         if not len(self.queue):
             return None
         cdef tuple first = self.queue[0]
-        return (<tuple>pop_first(self.queue))[2] if self.release(first[0], first[1]) else None
+        return <tuple>pop_first(self.queue) if self.release(first[0], first[1]) else None
 
     cpdef bint take_acks(self, object session, bytes data, long long now_ms, double now) except -1:
         """Record the acknowledgements in a replica's input, as ``Acknowledgements.take`` does. Return False, with

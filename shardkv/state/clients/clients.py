@@ -11,6 +11,7 @@ from ..observers.observers import Observers
 from ..readiness import Readiness
 from ..session import Session
 from ..sharding.sharding import Sharding
+from ..statistics.instruments import Instruments
 from ..statistics.stats import Stats
 from .access_control import Access
 from .limits import ClientLimits
@@ -33,10 +34,12 @@ class Clients:
         access: Access,
         observers: Observers,
         transactions: Transactions,
+        instruments: Instruments,
     ) -> None:
         self._readiness = readiness
         self._time = time
         self._stats = stats
+        self._instruments = instruments
         self._sharding = sharding
         self._databases = databases
         self._observers = observers
@@ -69,6 +72,7 @@ class Clients:
         self.transactions.unwatch(session)
         if session.blocked is not None:
             self._observers.waiting.remove(session)
+        self._instruments.end_wait(session)
         self._readiness.pausing.forget(session)
         self.limits.forget(session)
         self._sharding.forget(session)

@@ -12,6 +12,7 @@ from typing import Any, Final
 from ...cluster.routing import IN_DOUBT
 from ...errors import ReplyError
 from ...keyspace.slots import key_slot
+from ...observation.latency import HANDOVER_WAIT, LOCK_WAIT
 from ...resp.encoder import encode
 from ...resp.replies import NO_REPLY, Encoded
 from ..batch_time import BatchTime
@@ -24,6 +25,7 @@ from ..replication.downstream import Downstream
 from ..replication.propagation import Propagation
 from ..session import Blocked
 from ..sharding.sharding import Sharding
+from ..statistics.instruments import Instruments
 from .services import Services
 from .shards import replies_of, send_to_shards
 from .steps import CHECKPOINT, AskShards, Steps
@@ -42,7 +44,9 @@ class SteppedCommand:
         "_commands",
         "_downstream",
         "_fallback",
+        "_instruments",
         "_may_wait",
+        "_postponed_at",
         "_propagation",
         "_readiness",
         "_received",
@@ -68,6 +72,7 @@ class SteppedCommand:
         commands: Commands,
         services: Services,
         downstream: Downstream,
+        instruments: Instruments,
         steps: Steps,
     ) -> None:
         ctx = call
@@ -79,6 +84,7 @@ class SteppedCommand:
         self._commands = commands
         self._services = services
         self._downstream = downstream
+        self._instruments = instruments
         self._steps = steps
         self._session = session = ctx.session
         self._may_wait = not (ctx.inside or ctx.applying_stream or session.is_primary or commands.replies_at_once)
@@ -86,6 +92,7 @@ class SteppedCommand:
         self._received: list[Any] | ReplyError | None = None  #: the result of the last yield
         self._fallback: list[bytes] | None = None  #: the request to run here if the primary's reply is an error
         self._suspended_at: float | None = None
+        self._postponed_at: float | None = None
         self._waited = 0.0  #: seconds between its slices
 
     @property
@@ -148,6 +155,7 @@ class SteppedCommand:
         if reply is POSTPONED:
             self._wait(ctx, ctx.now + _RETRY_MS)
             return None
+        self._postponed_at = None
         if reply is not None and self._blocked and self._waiting.requeue_for_proxy(self._session, self._blocked):
             return None
         try:
@@ -162,18 +170,26 @@ class SteppedCommand:
             return NO_REPLY
         return Encoded(encode(None, ctx.resp3)) if reply is None else reply
 
+    def _postpone(self, event: str) -> Any:
+        """Record the wait so far as this latency event, if it has one, and return POSTPONED."""
+        if self._postponed_at is None:
+            self._postponed_at = self._time.stopwatch()
+        elif event:
+            self._instruments.record_latency(event, self._time.stopwatch() - self._postponed_at)
+        return POSTPONED
+
     def _refusal(self, ctx: Call) -> Any:
         """An error or POSTPONED if the command cannot go on now."""
         session, command, words = self._session, ctx.command, ctx.words
         if self._readiness.loading or (command.is_write and self._readiness.pausing.until is not None):
-            return POSTPONED
+            return self._postpone(self._readiness.pausing.event)
         if not command.is_write:
             return None
         if self._commands.routes.may_reach_migrating(session, command, words):
-            return ReplyError(IN_DOUBT) if self._sharding.migrating_keys.overdue else POSTPONED
+            return ReplyError(IN_DOUBT) if self._sharding.migrating_keys.overdue else self._postpone(HANDOVER_WAIT)
         locks = self._sharding.locks
         if (locks.holds or locks.keys) and locks.stops(self._commands.routes.claim(session, command, words)):
-            return POSTPONED
+            return self._postpone(LOCK_WAIT)
         refusal = None
         if self._sharding.routing and (positions := command.key_positions(words)):
             refusal = self._commands.routes.refusal(session, command, words, key_slot(words[positions[0]]))

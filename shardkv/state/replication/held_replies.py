@@ -56,7 +56,8 @@ def join_small(out: list[bytes]) -> list[bytes]:
         return [b"".join(out)]
     pieces: list[bytes] = []
     for is_large, run in groupby(out, lambda piece: len(piece) > LARGE and type(piece) is bytes):
-        pieces += run if is_large else [b"".join(run)]
+        alike = list(run)
+        pieces += alike if is_large else [b"".join(alike)]
     return pieces
 
 
@@ -135,10 +136,13 @@ class HeldReplies(Generic[Client]):
         """All output that is held."""
         return (data for _, _, replies in self.queue for _, data in replies)
 
-    def due(self) -> Iterator[tuple[Client, bytes]]:
-        """Remove and yield the replies that are safe now."""
+    def due(
+        self, count: Callable[[int, float, list[tuple[Client, bytes]]], None] = lambda *_: None
+    ) -> Iterator[tuple[Client, bytes]]:
+        """Remove and yield the replies that are safe now. ``count`` gets each entry of the queue that has some."""
         queue = self.queue
         while queue and self.acks.release(queue[0][0], queue[0][1]):
+            count(*queue[0])
             for client, data in queue.popleft()[2]:
                 client.held -= len(data)
                 yield client, data

@@ -117,6 +117,13 @@ class QuorumAcks:
             return -1
         return min((known.offset for known in self._awaited), default=self.written)
 
+    def slowest(self, offset: int, since: float) -> list[str]:
+        """The node IDs of the awaited replicas that lack an offset. If all have it, that of the replica that has been
+        the slowest since this time."""
+        awaited = {copy.node: known for copy, known in zip(self.order.copies or (), self._awaited, strict=True)}
+        ranked = sorted((known.slow_at >= since, -known.offset, known.moved, node) for node, known in awaited.items())
+        return [node for node, known in awaited.items() if known.offset < offset] or [node for *_, node in ranked[-1:]]
+
     def release(self, offset: int, made: float) -> bool:
         """Whether a reply made at this time and offset may be sent. If so, it is recorded as sent."""
         if made >= self.order.until or offset > self.safe:

@@ -17,6 +17,7 @@ from typing import Final
 
 from ...extensions import SharedField
 from ...keyspace.slots import key_slot
+from ...observation.latency import LOCK_WAIT
 from ..readiness import CheckReason, Readiness
 from ..session import Session
 from ..world import World
@@ -191,9 +192,7 @@ class Locks:
 
     def postpone(self, session: Session, words: list[bytes], claim: Claim) -> None:
         """Queue a request. It is the client's first to run afterwards."""
-        session.waiting.appendleft(words)
-        session.postponed = True
-        session.refresh()
+        session.postpone(words, LOCK_WAIT)
         claim.session, claim.holds_back = session, bool(self.obstacles(claim))
         self.queue.append(claim)
 

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 
 from ...cluster.nodes import bitmap_of, ranges_of
 from ...keyspace.slots import SLOT_COUNT, key_slot
+from ...observation.latency import HANDOVER_WAIT
 from ..session import Session
 from ..world import World
 
@@ -171,9 +172,7 @@ class MigratingKeys:
     def hold(self, session: Session, words: list[bytes], *, migrate: bool = False) -> None:
         """Postpone a request. It is the client's first to run afterwards."""
         self._migrate_waits |= migrate
-        session.waiting.appendleft(words)
-        session.postponed = True
-        session.refresh()
+        session.postpone(words, HANDOVER_WAIT)
         self._held[session] = None
 
     def forget(self, session: Session) -> None:

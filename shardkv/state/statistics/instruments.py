@@ -173,11 +173,17 @@ class Instruments:
             self._stats.count_slow_command(command.name, microseconds / 1000)
             self._add_entry(self.slow_log, session, command, words, microseconds, self._config.slowlog_max_len)
 
-    def record_latency(self, event: str, seconds: float) -> None:
-        """Record a latency event if it exceeds the threshold."""
+    def record_latency(self, event: str, seconds: float, replicas: Sequence[str] = ()) -> None:
+        """Record a latency event if it exceeds the threshold. ``replicas`` are the node IDs of those that caused it."""
         milliseconds = int(seconds * 1e3)
         if milliseconds >= self._latency_ms:
-            self.latency.add(event, self._time.now // 1000, milliseconds)
+            self.latency.add(event, self._time.now // 1000, milliseconds, replicas)
+
+    def end_wait(self, session: Session) -> None:
+        """Record how long a postponed request has waited. It is about to run again, or its client has left."""
+        if session.wait_event:
+            self.record_latency(session.wait_event, self._time.stopwatch() - session.wait_began)
+            session.wait_event = ""
 
     def _add_entry(
         self, log: CommandLog, session: Session, command: Command, words: Sequence[bytes], amount: int, max_entries: int

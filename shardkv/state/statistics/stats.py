@@ -8,6 +8,7 @@ from typing import Final
 
 from ...declaration.spec import CommandStats
 from ...extensions import SharedField
+from ...observation.wait_histogram import WaitHistogram
 from ...resp.info_text import one_word
 
 #: INFO keeps this many samples of each rate, one every 100 ms, as Redis does.
@@ -86,6 +87,7 @@ class Stats:
     replication_output_rate: Rate = field(default_factory=Rate)
     #: For each command, how many calls entered the slow log, and the sum and the maximum of their milliseconds.
     slow_commands: dict[str, tuple[int, float, float]] = field(default_factory=dict)
+    quorum_waits: WaitHistogram = field(default_factory=WaitHistogram)
 
     def count_slow_command(self, name: str, milliseconds: float) -> None:
         """Count a call that enters the slow log."""
@@ -98,7 +100,8 @@ class Stats:
             counted.calls = counted.rejected = counted.failed = 0
             counted.microseconds = 0.0
             counted.durations.reset()
-        fresh = Stats(by_command=self.by_command)
+        self.quorum_waits.reset()
+        fresh = Stats(by_command=self.by_command, quorum_waits=self.quorum_waits)
         for name in self.__slots__:
             setattr(self, name, getattr(fresh, name))
 

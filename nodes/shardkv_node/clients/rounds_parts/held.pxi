@@ -6,6 +6,7 @@ cdef IntField RELEASED = int_field(QuorumAcks, b"released", b"int")
 cdef long long HELD_MOST = UNREAD_MAX, AHEAD_ALWAYS_ALLOWED = UNACKNOWLEDGED_MAX_IF_LATE
 cdef BoolField IS_REPLICA = bool_field(Session, b"is_replica", b"bool")
 cdef object READ_REPLY = read_reply, REVEALED_IN = revealed_in, MARKED = ReadReply
+cdef array WAIT_BOUNDS = array("d", BOUNDS)
 
 
 cdef inline double holding_since(Rounds rounds) except -1:
@@ -48,13 +49,31 @@ cdef bint hold_reply(
     return True
 
 
+cdef int count_wait(Rounds rounds, tuple entry) except -1:
+    """Count an entry of the queue that is released, as ``ReplyWaits.count`` does."""
+    cdef double now = clock_seconds(CLOCK_BOOTTIME), seconds = now - <double>entry[1]
+    cdef Py_ssize_t bucket = 0, clients = 0
+    cdef PyObject *last = NULL
+    for reply in <list>entry[2]:
+        clients += <PyObject *>(<tuple>reply)[0] != last
+        last = <PyObject *>(<tuple>reply)[0]
+    while bucket < Py_SIZE(<PyObject *>WAIT_BOUNDS) and seconds > WAIT_BOUNDS.data.as_doubles[bucket]:
+        bucket += 1
+    rounds.wait_counts.data.as_longlongs[bucket] += clients
+    rounds.wait_seconds.data.as_doubles[bucket] += seconds * clients
+    if seconds >= NOTABLE_SECONDS and 0 < <double>rounds.config.latency_monitor_threshold <= seconds * 1000:
+        rounds.sender.waits.report(entry[0], entry[1], now)
+    return 0
+
+
 cdef int send_due(Rounds rounds) except -1:
     """Send the held replies that are safe now."""
     cdef bytes data
     cdef Py_ssize_t sent
-    cdef list replies
-    while (replies := rounds.quorum.next_due()) is not None:
-        for connection, data in replies:
+    cdef tuple entry
+    while (entry := rounds.quorum.next_due()) is not None:
+        count_wait(rounds, entry)
+        for connection, data in <list>entry[2]:
             field_add(<PyObject *>connection, HELD, -len(data))
             sent = send_held(rounds, <PyObject *>connection, data)
             if sent < len(data):

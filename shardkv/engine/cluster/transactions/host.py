@@ -12,6 +12,7 @@ from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, TypeVar
 
 from ....errors import FAULTS
+from ....observation.latency import QUORUM_WAIT
 from ....state.faults import log_fault
 from ....state.ports import Peers
 from ....values.corruption import Malformed
@@ -186,7 +187,7 @@ class Host:
         if not (replication.propagation.sinks or replication.quorum_acks.waits):
             return
         # ``check_log`` fills in the offset at the end of the round, and empties the list once that offset is safe.
-        offset = [-1]
+        offset, began = [-1], self.ctx.time.stopwatch()
         self.unlogged.append((offset, self.task))
         self.peers.end_round_soon()
         while offset:
@@ -194,6 +195,9 @@ class Host:
             if self.times_deposed != times_deposed:
                 offset.clear()
                 raise Deposed
+        if replication.quorum_acks.waits and (instruments := self.ctx.statistics.instruments).watches_latency:
+            seconds = self.ctx.time.stopwatch() - began
+            instruments.record_latency(QUORUM_WAIT, seconds, replication.quorum_acks.slowest(0, began))
 
     @property
     def awaits_log(self) -> bool:

@@ -10,11 +10,12 @@ from typing import TYPE_CHECKING, Final
 from ....declaration.reach import Reach
 from ....errors import FAULTS, OutOfMemory
 from ....keyspace.slots import key_slot
+from ....observation.latency import HANDOVER_WAIT, LOCK_WAIT
 from ....resp.encoder import NULL3, NULL_ARRAY2, encode_error
 from ....state.faults import log_fault
 from ....state.scripting.running import Journal
 from ....state.sharding.ways import uses_patterns
-from .coordinator import SCRIPT_LOCK, Failed, Outdated, Restart, Transaction, WatchBroken
+from .coordinator import KEYS_LOCKED, SCRIPT_LOCK, Failed, Outdated, Restart, Transaction, WatchBroken
 from .host import RETRY_MS, Deposed, Host, Task, Waits
 from .messages import DONE, Answer, End, Mark, Outcome, Request, Step, Unwait, Wait
 from .plans import (
@@ -114,7 +115,7 @@ class Job:
         host, request = self._host, self.request
         detours, until = dict[bytes, "NodeId"](), host.ctx.time.now + self.patience
         in_order, wants_script_lock, can_use_script_lock = self.expects_conflict, self._needs_script_lock(), True
-        only_reads = self._only_reads()
+        only_reads, began = self._only_reads(), host.ctx.time.stopwatch()
         while self.cancelled is None:
             home = self._choose_home()
             if home < 0:
@@ -142,6 +143,8 @@ class Job:
                 return Outcome(End.DONE, reply=reply)
             if not at_once:
                 yield from host.sleep(1 + host.ctx.rng.randrange(RETRY_MS))
+                event = LOCK_WAIT if reply == KEYS_LOCKED else HANDOVER_WAIT
+                host.ctx.statistics.instruments.record_latency(event, host.ctx.time.stopwatch() - began)
         return Outcome(End.DONE, reply=self.cancelled)
 
     def _choose_home(self) -> int:

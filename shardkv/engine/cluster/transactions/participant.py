@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from ....cluster.nodes import pack_bitmap
 from ....keyspace.slots import key_slot
+from ....observation.latency import LOCK_WAIT
 from ....state.sharding.locks import EVERYTHING, STUCK_MS, Claim, Hold
 from .host import Host, Waits
 from .messages import (
@@ -80,7 +81,7 @@ class Participant:
         return Queued(list(dict.fromkeys((hold.id, hold.home) for hold in self._locks.obstacles(claim))))
 
     def _grant_queued(self, session: Session | None, message: Lock) -> None:
-        claim, _ = self._queued.pop(message.id)
+        claim = self._dequeue(message.id)
         assert not self._locks.obstacles(claim), "locks are exclusive"
         if session is None or not session.closed:
             self._host.notify(
@@ -88,8 +89,13 @@ class Participant:
             )
 
     def _withdraw(self, id: bytes) -> None:
-        if (queued := self._queued.pop(id, None)) is not None:
-            self._locks.withdraw(queued[0])
+        if id in self._queued:
+            self._locks.withdraw(self._dequeue(id))
+
+    def _dequeue(self, id: bytes) -> Claim:
+        claim, since = self._queued.pop(id)
+        self._ctx.statistics.instruments.record_latency(LOCK_WAIT, (self._ctx.time.now - since) / 1000)
+        return claim
 
     def _find_refusal(self, message: Lock) -> Answer | None:
         """Return the answer that refuses these locks even if the keys are free, or None."""
