@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from ..cluster.machine import ClusterMachine
     from ..cluster.orders import AdminCommand
     from ..cluster.view import ClusterView
-    from ..resp.replies import Reply
+    from ..resp.replies import EncodedParts, Reply
     from .scripting.running import Journal, Running
 
 
@@ -317,8 +317,8 @@ class NestedCalls(CompiledCalls, Protocol):
         self,
         session: Session,
         queue: list[tuple[Command, list[bytes]]],
-        in_python: Callable[[Session, Command, list[bytes], Body | None], bytes],
-    ) -> list[bytes]:
+        in_python: Callable[[Session, Command, list[bytes], Body | None], bytes | EncodedParts],
+    ) -> list[bytes | EncodedParts]:
         """Run a transaction, calling ``in_python`` for commands without a handler, with their compiled function if
         they have one. Returns the encoded replies."""
 

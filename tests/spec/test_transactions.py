@@ -174,3 +174,10 @@ def test_an_exec_that_is_refused_ends_the_watches_even_outside_multi(kv: EngineC
     other("SET", "stock", 1)
     kv("MULTI")
     assert kv("EXEC") == []
+
+
+def test_exec_returns_large_strings_among_its_other_replies(kv: EngineClient) -> None:
+    large = "x" * 100_000
+    kv("SET", "a", large)
+    kv.pipeline(["MULTI"], ["GET", "a"], ["MGET", "b", "a"], ["APPEND", "a", "y"], ["GETDEL", "a"])
+    assert kv("EXEC") == [large, [None, large], 100_001, large + "y"]

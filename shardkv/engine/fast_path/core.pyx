@@ -53,7 +53,7 @@ from ...pubsub.channels import Channels
 from ...pubsub.tracking import KEY_BYTES, TWO_READERS, InvalidationTable, Tracking
 from ...replication.stream import GETACK
 from ...resp.encoder import encode, respond
-from ...resp.replies import NO_REPLY, OK, Encoded, Named, Pairs, SetReply
+from ...resp.replies import NO_REPLY, OK, Encoded, EncodedParts, Named, Pairs, SetReply
 from ...scripting.failure import ScriptError
 from ...values.corruption import DamagedValue
 from ...values.packs import LONGEST_MAX, ROWS_MAX

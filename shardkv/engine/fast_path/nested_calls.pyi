@@ -3,6 +3,7 @@ from typing import Any
 
 from ...declaration.parsing import Body
 from ...declaration.spec import Command
+from ...resp.replies import EncodedParts
 from ...state.session import Session
 from .core import FastPath
 
@@ -13,8 +14,8 @@ class FastPathNestedCalls:
         self,
         session: Session,
         queue: list[tuple[Command, list[bytes]]],
-        in_python: Callable[[Session, Command, list[bytes], Body | None], bytes],
-    ) -> list[bytes]: ...
+        in_python: Callable[[Session, Command, list[bytes], Body | None], bytes | EncodedParts],
+    ) -> list[bytes | EncodedParts]: ...
     def apply(
         self,
         session: Session,

@@ -6,8 +6,8 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 from ...errors import ReplyError
-from ...resp.encoder import QUEUED_BYTES, encode
-from ...resp.replies import Encoded, NullArray
+from ...resp.encoder import LARGE, QUEUED_BYTES, respond
+from ...resp.replies import Encoded, EncodedParts, NullArray
 from ..dispatch import Commands
 from ..keys.databases import Databases
 from ..observers.watch import Watches, has_expired
@@ -23,6 +23,11 @@ if TYPE_CHECKING:
     from ...declaration.parsing import Body
     from ...declaration.spec import Command
     from ..session import Session
+
+
+def separate_replies(replies: list[bytes | EncodedParts]) -> list[Encoded | EncodedParts]:
+    """The reply to a large EXEC. Its elements stay apart, so that COMMANDLOG can measure each."""
+    return [Encoded(reply) if isinstance(reply, bytes) else reply for reply in replies]
 
 
 class Transactions:
@@ -108,16 +113,22 @@ class Transactions:
             replies = self._inside.execute(session, queue, self.run_queued)
         else:
             replies = [self.run_queued(session, command, words) for command, words in queue]
+        joined = [reply for reply in replies if isinstance(reply, bytes)]
         if session.is_primary:  # A primary gets no replies, but errors show that the data have diverged.
-            return [ReplyError(reply[1:-2].decode(errors="replace")) for reply in replies if reply.startswith(b"-")]
-        if sum(map(len, replies)) >= self._instruments.large_reply:
-            return list(map(Encoded, replies))  # COMMANDLOG measures each reply
-        return Encoded(b"*%d\r\n%b" % (len(replies), b"".join(replies)))
+            return [ReplyError(reply[1:-2].decode(errors="replace")) for reply in joined if reply.startswith(b"-")]
+        if len(joined) < len(replies) or sum(map(len, joined)) >= self._instruments.large_reply:
+            return separate_replies(replies)
+        return Encoded(b"*%d\r\n%b" % (len(replies), b"".join(joined)))
 
-    def run_queued(self, session: Session, command: Command, words: list[bytes], run: Body | None = None) -> bytes:
-        """Run one queued command if it is still permitted. Returns its reply in the client's current protocol."""
+    def run_queued(
+        self, session: Session, command: Command, words: list[bytes], run: Body | None = None
+    ) -> bytes | EncodedParts:
+        """Run one queued command if it is still permitted. Returns its reply in the client's current protocol,
+        and in parts if it has a string that is too large to copy."""
         reply = self._access.refuse_queued(session, command, words) or self._commands.call_inside(command, words, run)
-        return encode(reply, session.resp3)
+        parts: list[bytes] = []
+        respond(parts, reply, session.resp3)
+        return EncodedParts(parts) if len(parts) > 1 and max(map(len, parts)) > LARGE else b"".join(parts)
 
     def end(self, session: Session) -> None:
         """Leave MULTI and remove the watches."""

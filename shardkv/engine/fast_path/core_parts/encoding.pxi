@@ -7,7 +7,7 @@ cdef extern from "Python.h":
 cdef enum:
     DEPTH_MOST = 64  #: Deeper aggregates are left to the Python encoder, whose recursion is limited.
 
-cdef object SET_REPLY = SetReply, PAIRS = Pairs, NAMED = Named
+cdef object SET_REPLY = SetReply, PAIRS = Pairs, NAMED = Named, ENCODED_PARTS = EncodedParts
 
 
 cdef int write_reply(FastPath fast_path, object reply, int depth) except -1:
@@ -74,6 +74,8 @@ cdef bint is_large(PyObject *reply) noexcept:
         return PyBytes_GET_SIZE(reply) > LARGE_STRING
     if PyList_CheckExact(reply):
         for i in range(PyList_GET_SIZE(reply)):
+            if type(<object>PyList_GET_ITEM(reply, i)) is ENCODED_PARTS:
+                return True
             if isinstance(<object>PyList_GET_ITEM(reply, i), bytes) and is_large(PyList_GET_ITEM(reply, i)):
                 return True
     return False

@@ -5,6 +5,7 @@ from cpython.object cimport PyObject, PyTypeObject
 from libc.string cimport memcpy
 
 from ....state.call import Call
+from ....state.clients.transactions import separate_replies
 from ....state.session import NAME_BYTES, Session
 from ....resp.replies import Encoded
 from ....commands import TABLE
@@ -170,19 +171,20 @@ cdef class Executor:
         cdef list replies = self.nested.execute(client, queue, self.run_queued)
         cdef Py_ssize_t size = 0
         for reply in replies:
+            if not isinstance(reply, bytes):
+                return separate_replies(replies)
             size += len(<bytes>reply)
         if size >= self.fast_path.large_reply:
-            return list(map(ENCODED, replies))  # COMMANDLOG measures each reply.
+            return separate_replies(replies)
         return encode_array(replies, size)
 
     cdef object apply(self, client, list queue):
         """Apply a primary's transaction. Keep only its errors, which show that the data have diverged."""
         cdef list replies = self.nested.execute(client, queue, self.run_queued)
-        cdef bytes reply
         self.fast_path.failure = [
             ReplyError(reply[1 : len(reply) - 2].decode(errors="replace"))
             for reply in replies
-            if (<char *>reply)[0] == c"-"
+            if isinstance(reply, bytes) and (<char *>reply)[0] == c"-"
         ]
 
     cdef bint may_have_expired(self, PyObject *session) except -1:
