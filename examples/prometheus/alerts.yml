@@ -4,12 +4,15 @@ groups:
   - name: shardkv-failures
     rules:
       - alert: ShardkvClusterDown
-        expr: min by (job) (redis_cluster_state) == 0 or min by (job) (redis_cluster_slots_assigned) < 16384
+        expr: >-
+          min by (job) (redis_cluster_state) == 0
+          or min by (job) (redis_cluster_slots_assigned) < 16384
+          or max by (job) (redis_cluster_slots_fail) > 0
         for: 1m
         labels: { severity: critical }
         annotations: { summary: "A slot has no primary, or a node is cut off from most voters." }
       - alert: ShardkvAllNodesDown
-        expr: max by (job) (up{job=~"shardkv.*"}) == 0
+        expr: max by (job) (up{job=~"shardkv.*"}) == 0 or absent(up{job=~"shardkv.*"})
         for: 1m
         labels: { severity: critical }
         annotations: { summary: "No node of the cluster answers Prometheus." }
@@ -18,6 +21,33 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations: { summary: "The primary refuses reads and writes: durability quorum cannot be met." }
+      - alert: ShardkvRequestsRefused
+        expr: redis_refusing == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "The primary refuses requests: {{ $labels.reason }}." }
+      - alert: ShardkvNoPrimary
+        # A node that is busy with a script does not answer Prometheus either.
+        expr: count by (job) (redis_slave_info) unless on (job) redis_instance_info{role="master"}
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "Only replicas answer. The primary is down, or busy with a script." }
+      - alert: ShardkvReadsRefused
+        # irate compares the last two scrapes, so a short burst of errors does not count.
+        expr: irate(redis_errors_total{err=~"LOADING|MASTERDOWN"}[3m]) > 0 and on (job, instance) redis_slave_info
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "The replica keeps answering its clients with {{ $labels.err }}." }
+      - alert: ShardkvConnectionsRefused
+        expr: irate(redis_rejected_connections_total[3m]) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "The node keeps refusing new connections. It may have reached maxclients." }
+      - alert: ShardkvKeysLocked
+        expr: redis_cross_shard_oldest_lock_milliseconds > 30000
+        for: 30s
+        labels: { severity: critical }
+        annotations: { summary: "A transaction across shards has kept all clients off its keys for a minute." }
       - alert: ShardkvDiskFailing
         expr: redis_aof_last_write_status == 0 or redis_aof_last_bgrewrite_status == 0 or redis_rdb_last_bgsave_status == 0
         for: 1m

@@ -1,4 +1,4 @@
-"""What a node contributes to its cluster's safety, as metrics for alerts."""
+"""What a node contributes to its cluster's safety, and why it refuses requests, as metrics for alerts."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 
 from shardkv.cluster.nodes import FAILING, NOFAILOVER
 from shardkv.engine.engine import Engine
+from shardkv.state.readiness import CheckReason
 
 #: The gauges of a cluster node, with their labels and meanings.
 STANDING: Final = {
@@ -49,3 +50,20 @@ def readings(engine: Engine) -> Iterator[Reading]:
     if quorum and me.owns_slots:
         yield Reading("durability_refusing", int(engine.replication.quorum_acks.order.refuses_all))
         yield Reading("durability_copies_in_sync", machine.copies_in_sync)
+
+
+def refusals(engine: Engine) -> dict[str, bool]:
+    """The reasons to refuse requests that no other metric shows, each with whether it applies now."""
+    readiness = engine.readiness
+    return {
+        "too_few_replicas": readiness.lacks_replicas and _takes_writes(engine),
+        "no_lease": CheckReason.NO_LEASE in readiness.check_reasons,
+        "slots_in_doubt": bool(engine.sharding.migrating_keys.overdue),
+        "loading": readiness.loading and _takes_writes(engine),
+    }
+
+
+def _takes_writes(engine: Engine) -> bool:
+    """Whether clients depend on this node. They do not on a replica, or on a cluster node without slots."""
+    cluster = engine.sharding.cluster
+    return not engine.readiness.is_replica if cluster is None else cluster.view.me.owns_slots

@@ -6,18 +6,22 @@ Each sample is serialized once for all viewers, as a JSON array in the order of 
 from __future__ import annotations
 
 import json
+from bisect import bisect_left
 from collections import deque
-from itertools import islice
+from copy import deepcopy
+from itertools import accumulate, islice
 from typing import Any, Final, TypeAlias
 
 from shardkv.commands.server.info.memory import in_use
 from shardkv.engine.engine import Engine
 from shardkv.observation.durations import Durations
+from shardkv.observation.wait_histogram import WaitHistogram
 
 STEP_SECONDS: Final = 2.0
 KEPT: Final = 1800
 #: ``at``: Unix seconds. ``*_us``: command latency in microseconds, null without commands or latency-tracking. Memory is
 #: in bytes, ``cpu`` a fraction of one core. Clients and keys are counts; the rest are rates per second.
+#: ``quorum_*_us``: how long replies were held, null if none was.
 COLUMNS: Final = (
     "at",
     "commands",
@@ -36,6 +40,8 @@ COLUMNS: Final = (
     "evicted",
     "errors",
     "cpu",
+    "quorum_p50_us",
+    "quorum_longest_us",
 )
 
 Numbers: TypeAlias = list[float]
@@ -48,6 +54,7 @@ class History:
         self.next = 0
         self._samples: deque[bytes] = deque(maxlen=KEPT)
         self._before: tuple[float, Numbers] | None = None
+        self._waits = WaitHistogram()  #: the waits for a quorum up to the last sample
 
     def sample(self, engine: Engine, now: float) -> None:
         """Record the activity since the last call, at monotonic time ``now``. The first call only sets the baseline."""
@@ -67,6 +74,7 @@ class History:
         ]
         before, self._before = self._before, (now, counters)
         durations = _new_durations(engine)
+        waits_before, self._waits = self._waits, deepcopy(stats.quorum_waits)
         if before is None or now <= before[0]:
             return
         passed = now - before[0]
@@ -84,6 +92,7 @@ class History:
             len(engine.clients.sessions) - len(engine.replication.primary),
             sum(database.size for database in engine.keys.databases.opened),
             *others,
+            *_new_waits(self._waits, waits_before),
         ]
         self._samples.append(json.dumps(row, separators=(",", ":")).encode())
         self.next += 1
@@ -113,3 +122,15 @@ def _latency(durations: Durations) -> list[float | None]:
     if not durations.calls:
         return [None, None, None]
     return [round(found, 1) for found in durations.percentiles((50, 99, 100))]
+
+
+def _new_waits(waits: WaitHistogram, before: WaitHistogram) -> list[float | None]:
+    """The median and the longest of the new waits, in microseconds. Each is its bucket's mean."""
+    counts = [count - earlier for count, earlier in zip(waits.counts, before.counts, strict=True)]
+    if min(counts) < 0:  # CONFIG RESETSTAT
+        return _new_waits(waits, WaitHistogram())
+    passed = list(accumulate(counts))
+    if not passed[-1]:
+        return [None, None]
+    buckets = [bisect_left(passed, share * passed[-1]) for share in (0.5, 1)]
+    return [round((waits.seconds[at] - before.seconds[at]) / counts[at] * 1e6, 1) for at in buckets]

@@ -9,6 +9,7 @@ that at the first scrape.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from itertools import accumulate, chain
 from typing import Any, Final
 
 from prometheus_client.core import (
@@ -26,8 +27,11 @@ from shardkv.cluster import describe
 from shardkv.commands.server.info.info import SECTIONS
 from shardkv.config.quoting import to_bytes
 from shardkv.engine.engine import Engine
+from shardkv.observation.wait_histogram import BOUNDS
+from shardkv.state.world import Facts
 
-from .gauges import STANDING, readings
+from ..process.faults import Faults
+from .gauges import STANDING, readings, refusals
 from .names import COUNTERS, GAUGES, INSTANCE, WORDS
 
 #: A piece of a family has about this many samples.
@@ -43,14 +47,18 @@ CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 Fields = dict[str, Any]
 
 
-def steps(engine: Engine) -> Iterator[bytes]:
-    """The text in pieces."""
-    last = ""
-    for family in families(engine):
-        for piece in _pieces(family):
-            text = generate_latest(_Only(piece))
-            yield text if piece.name != last else _without_head(text)
-            last = piece.name
+def steps(engine: Engine, faults: Faults) -> Iterator[bytes]:
+    """The text in pieces. A fault costs only the rest of its group, because alerts need the other metrics."""
+    last, unfinished = "", 0
+    for group in _groups(engine):
+        unfinished += 1
+        with faults.contained("Collecting metrics"):
+            for piece in chain.from_iterable(map(_pieces, group)):
+                text = generate_latest(_Only(piece))
+                yield text if piece.name != last else _without_head(text)
+                last = piece.name
+            unfinished -= 1
+    yield generate_latest(_Only(_gauge("exporter_last_scrape_error", "1 if metrics are missing.", bool(unfinished))))
 
 
 class _Only(Collector):
@@ -86,21 +94,29 @@ def _without_head(text: bytes) -> bytes:
 
 def families(engine: Engine) -> Iterator[Metric]:
     """All metric families, collected lazily. A long one may come in parts."""
+    return chain.from_iterable(_groups(engine))
+
+
+def _groups(engine: Engine) -> Iterator[Iterator[Metric]]:
+    """Generators of families, which must be run in this order."""
     facts = engine.world.facts()
-    yield _gauge("up", "Whether the node is up.", 1)
     known: Fields = {}
     for title in _PLAIN:
-        fields = dict(SECTIONS[title](engine.context, facts))
-        known |= fields
-        yield from plain(fields)
-    yield from _identity(known)
-    yield from _replicas(known)
-    yield from _keyspace(dict(SECTIONS["Keyspace"](engine.context, facts)))
-    yield from _commands(engine)
-    yield from _durations(engine)
-    yield from _errors(engine)
-    yield from _cluster(engine)
-    yield from _observed(engine)
+        yield _section(engine, title, facts, known)
+    yield from (_identity(known), _replicas(known), _keyspace(engine, facts))
+    for collect in (_commands, _durations, _quorum_waits, _errors, _refusals, _cluster, _standing, _observed, _node):
+        yield collect(engine)
+
+
+def _section(engine: Engine, title: str, facts: Facts, known: Fields) -> Iterator[Metric]:
+    """The numbers of a section of INFO. All its fields are added to ``known``."""
+    fields = dict(SECTIONS[title](engine.context, facts))
+    known |= fields
+    yield from plain(fields)
+
+
+def _node(engine: Engine) -> Iterator[Metric]:
+    yield _gauge("up", "Whether the node is up.", 1)
     yield _gauge("config_maxclients", "The option maxclients.", engine.config.maxclients)
     yield _gauge("config_maxmemory", "The option maxmemory, in bytes.", engine.config.maxmemory)
 
@@ -110,19 +126,22 @@ def plain(fields: Fields) -> Iterator[Metric]:
     for field, shown in fields.items():
         counts = field in COUNTERS
         name = COUNTERS.get(field) or GAUGES.get(field)
-        if name is not None:
+        if name is not None and (value := number(shown)) is not None:
             family = _counter if counts else _gauge
-            yield family(name, f"The field {field} of INFO.", number(shown))
+            yield family(name, f"The field {field} of INFO.", value)
 
 
-def number(shown: Any) -> float:
-    """A number as INFO shows it, or a state."""
-    return WORDS[shown] if shown in WORDS else float(str(shown).removesuffix("%"))
+def number(shown: Any) -> float | None:
+    """A number as INFO shows it, or a state. None for any other text."""
+    try:
+        return WORDS[shown] if shown in WORDS else float(str(shown).removesuffix("%"))
+    except ValueError:
+        return None
 
 
 def pairs(shown: str) -> dict[str, str]:
-    """``{"keys": "1", ...}`` of ``keys=1,...``."""
-    return dict(pair.split("=", 1) for pair in shown.split(","))
+    """``{"keys": "1", ...}`` of ``keys=1,...``. A value ends at a comma, which an announced address may contain."""
+    return dict(pair.split("=", 1) for pair in shown.split(",") if "=" in pair)
 
 
 def _gauge(name: str, doc: str, value: float) -> Metric:
@@ -191,7 +210,8 @@ _OF_DATABASE: Final = (
 )
 
 
-def _keyspace(fields: Fields) -> Iterator[Metric]:
+def _keyspace(engine: Engine, facts: Facts) -> Iterator[Metric]:
+    fields: Fields = dict(SECTIONS["Keyspace"](engine.context, facts))
     for field, name, doc, scale in _OF_DATABASE:
         family = GaugeMetricFamily(f"redis_{name}", doc, labels=("db",))
         for database, shown in fields.items():
@@ -242,16 +262,34 @@ def _durations(engine: Engine) -> Iterator[Metric]:
     for start in range(0, len(timed), COMMANDS):
         summary = SummaryMetricFamily("redis_latency_percentiles_usec", "Command latency percentiles.", labels=("cmd",))
         for name, stats in timed[start : start + COMMANDS]:
+            if not stats.durations:  # CONFIG RESETSTAT has come between two steps.
+                continue
             for share, found in zip(wanted, stats.durations.percentiles(wanted) if wanted else (), strict=True):
                 summary.add_sample("redis_latency_percentiles_usec", {"cmd": name, "quantile": f"{share:g}"}, found)
             summary.add_metric((name,), stats.durations.calls, stats.microseconds)
         yield summary
 
 
+def _quorum_waits(engine: Engine) -> Iterator[Metric]:
+    waits = engine.statistics.stats.quorum_waits
+    buckets = list(zip([*map(str, BOUNDS), "+Inf"], accumulate(waits.counts), strict=True))
+    doc = "How long replies were held under durability quorum."
+    yield HistogramMetricFamily("redis_quorum_wait_seconds", doc, buckets=buckets, sum_value=sum(waits.seconds))
+
+
+def _refusals(engine: Engine) -> Iterator[Metric]:
+    family = GaugeMetricFamily(
+        "redis_refusing", "1 while the node refuses requests for this reason.", labels=("reason",)
+    )
+    for reason, applies in refusals(engine).items():
+        family.add_metric((reason,), applies)
+    yield family
+
+
 def _errors(engine: Engine) -> Iterator[Metric]:
     family = CounterMetricFamily("redis_errors_total", "Error replies by their code.", labels=("err",))
     # An alert sees an increase only in a series that has existed before.
-    for code, count in sorted({"OOM": 0, **engine.statistics.stats.errors}.items()):
+    for code, count in sorted({"OOM": 0, "LOADING": 0, "MASTERDOWN": 0, **engine.statistics.stats.errors}.items()):
         family.add_metric((code,), count)
     yield family
 
@@ -265,12 +303,17 @@ def _cluster(engine: Engine) -> Iterator[Metric]:
     for line in text.splitlines():
         field, shown = line.split(":", 1)
         doc = f"The field {field} of CLUSTER INFO."
-        name = COUNTERS.get(field)
+        name, value = COUNTERS.get(field), number(shown)
+        if value is None:
+            continue
         if name is None:  # Fields such as cluster_stats_messages_auth-req_sent are no valid names of metrics.
-            yield _gauge(field.replace("-", "_"), doc, number(shown))
+            yield _gauge(field.replace("-", "_"), doc, value)
         else:
-            yield _counter(name, doc, number(shown))
-    for reading in readings(engine):
+            yield _counter(name, doc, value)
+
+
+def _standing(engine: Engine) -> Iterator[Metric]:
+    for reading in list(readings(engine)):  # The state may change between two steps.
         labels, doc = STANDING[reading.name]
         family = GaugeMetricFamily(f"redis_{reading.name}", doc, labels=labels)
         family.add_metric(reading.labels, reading.value)

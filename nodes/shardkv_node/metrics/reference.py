@@ -25,9 +25,14 @@ Metrics with labels:
 | `redis_commands_total`, `redis_commands_duration_seconds_total`, `redis_commands_latencies_usec` | `cmd` |
 | `redis_latency_percentiles_usec` | `cmd`, `quantile` |
 | `redis_errors_total` | `err` |
+| `redis_refusing` | `reason`: `too_few_replicas`, `no_lease`, `slots_in_doubt` or `loading` |
+| `redis_quorum_wait_seconds`, a histogram of [held replies](monitoring.md#what-clients-wait-for) | `le` |
 | `redis_latency_spike_last`, `redis_latency_spike_duration_seconds` | `event_name` |
 | `redis_connected_slave_offset_bytes`, `redis_connected_slave_lag_seconds` | the replica |
 | `redis_slave_info` | `master_host`, `master_port`, `read_only` |
+
+If a fault keeps a node from collecting some metrics, it logs that, serves the others, and sets
+`redis_exporter_last_scrape_error` to 1.
 
 A cluster node also has the numbers of CLUSTER INFO under their own names, such as `redis_cluster_state` and
 `redis_cluster_voters_ok`, and these gauges for [alerts](monitoring.md#alerts):

@@ -25,6 +25,7 @@ from shardkv.state.standing import standing
 from ..process import clock
 from ..process.faults import Faults
 from .http import UNAUTHORIZED, Answer, credentials, refusal, serve
+from .targets import targets
 
 if TYPE_CHECKING:
     from .dashboard import Dashboard
@@ -92,16 +93,17 @@ class MetricsServer:
         try:
             with self._faults.contained("An HTTP connection"), suppress(trio.BrokenResourceError, OSError):
                 async with stream:
-                    await serve(stream, partial(self._answer, stream.socket.getpeername()))
+                    peer, own_ip = stream.socket.getpeername(), stream.socket.getsockname()[0]
+                    await serve(stream, partial(self._answer, peer, own_ip))
         finally:
             self._connections -= 1
 
-    async def _answer(self, peer: object, request: h11.Request) -> Answer:
+    async def _answer(self, peer: object, own_ip: str, request: h11.Request) -> Answer:
         with self._faults.contained("An HTTP request"):
-            return await self._route(peer, request)
+            return await self._route(peer, own_ip, request)
         return refusal(500, "Internal error: see the server log.")
 
-    async def _route(self, peer: object, request: h11.Request) -> Answer:
+    async def _route(self, peer: object, own_ip: str, request: h11.Request) -> Answer:
         path = request.target.split(b"?", 1)[0]
         if self._connections > CONNECTIONS_MAX and path not in (b"/health", b"/ready", b"/front"):
             return refusal(503, "Too many connections.", last=True)
@@ -112,6 +114,8 @@ class MetricsServer:
         match path:
             case b"/metrics":
                 return await self._metrics(request)
+            case b"/targets":
+                return self._targets(request, own_ip)
             case b"/health":
                 return Answer(b"ok\n")
             case b"/ready":
@@ -122,7 +126,7 @@ class MetricsServer:
                 return self._readiness() if is_front else refusal(503, "This node is not the front.")
         shown = await (await self._shown()).answer(request)
         return (
-            refusal(404, "Not found. The paths are /, /metrics, /health, /ready and /front.")
+            refusal(404, "Not found. The paths are /, /metrics, /targets, /health, /ready and /front.")
             if shown is None
             else shown
         )
@@ -140,13 +144,21 @@ class MetricsServer:
             self._dashboard = self._dashboard or module.Dashboard(self._engine)
         return self._dashboard
 
+    def _targets(self, request: h11.Request, own_ip: str) -> Answer:
+        access, login = self._engine.clients.access, credentials(request)
+        if not access.admits(login, TABLE["info"], [b"INFO"]):
+            return UNAUTHORIZED
+        if not access.admits(login, TABLE["cluster|nodes"], [b"CLUSTER", b"NODES"]):
+            return refusal(403, "This user may not run CLUSTER NODES.")
+        return Answer(targets(self._engine, own_ip), "application/json")
+
     async def _metrics(self, request: h11.Request) -> Answer:
         if not self._engine.clients.access.admits(credentials(request), TABLE["info"], [b"INFO"]):
             return UNAUTHORIZED
         metrics = await _imported("shardkv_node.metrics.metrics")
         self._engine.time.begin(clock.unix_ms())
         pieces = []
-        for piece in metrics.steps(self._engine):
+        for piece in metrics.steps(self._engine, self._faults):
             pieces.append(piece)
             await trio.lowlevel.checkpoint()
         return Answer(b"".join(pieces), metrics.CONTENT_TYPE)

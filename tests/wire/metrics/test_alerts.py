@@ -69,11 +69,12 @@ def series(layout, changes):
             "redis_mem_not_counted_for_eviction_bytes": 2,
             "redis_memory_max_bytes": 100,
         }
-        values |= {"redis_slave_info": 1} if shard in shards else {}
+        values |= {"redis_slave_info": 1} if shard in shards else {"redis_instance_info": 1}
         values |= changes if number == len(nodes) - 1 else {}
         shards.add(shard)
         more = {"redis_cluster_voter": f',ip="{ip}"', "redis_cluster_copy": f',ip="{ip}",shard="{shard}"'}
-        more["redis_errors_total"] = ',err="OOM"'
+        more["redis_errors_total"] = f',err="{values.pop("err", "OOM")}"'
+        more["redis_instance_info"] = f',role="{values.pop("role", "master")}"'
         for name, level in values.items():
             labels = f'job="shardkv",instance="{number}"{more.get(name, "")}'
             growth = level if name.endswith("_total") else 0
@@ -98,6 +99,18 @@ CASES = [
     (THREE, {"redis_memory_used_bytes": 95, "redis_evicted_keys_total": 1}, ""),
     (THREE, {"redis_memory_max_bytes": 0}, ""),
     (THREE, {"redis_aof_last_bgrewrite_status": 0}, "DiskFailing"),
+    (THREE, {"redis_refusing": 1}, "RequestsRefused"),
+    (THREE, {"redis_errors_total": 1, "err": "MASTERDOWN"}, "ReadsRefused"),
+    (
+        THREE,
+        {"redis_errors_total": 0, "err": "LOADING", "redis_refusing": 0, "redis_rejected_connections_total": 0},
+        "",
+    ),
+    (THREE, {"redis_rejected_connections_total": 1}, "ConnectionsRefused"),
+    (THREE, {"redis_cross_shard_oldest_lock_milliseconds": 61_000}, "TransactionStuck KeysLocked"),
+    ("a1*", {"role": "slave", "redis_slave_info": 1}, "NoPrimary TooFewVoters"),
+    ("", {}, "AllNodesDown"),
+    (THREE, {"redis_cluster_slots_fail": 1}, "ClusterDown"),
     (THREE, {"redis_cluster_state": 0}, "ClusterDown"),
     (THREE, {"redis_cluster_slots_assigned": 16383}, "ClusterDown"),
     (THREE, {"redis_durability_refusing": 1}, "QuorumNotMet"),
@@ -111,13 +124,12 @@ CASES = [
 ]
 
 
-@pytest.fixture
-def promtool(tmp_path):
+def prometheus_program(name, tmp_path):
     """The system's, or else that of Debian's package, unpacked into the virtual environment."""
-    program = Path(shutil.which("promtool") or Path(sys.prefix, "prometheus/usr/bin/promtool"))
+    program = Path(shutil.which(name) or Path(sys.prefix, "prometheus/usr/bin", name))
     if not program.exists():
         if not debian_packages.has_apt():
-            pytest.skip("needs promtool")
+            pytest.skip(f"needs {name}")
         for package in debian_packages.Apt(tmp_path, beside=True).download("prometheus"):
             if package.name.startswith(("prometheus_", "promtool_")):
                 debian_packages.run("dpkg-deb", "-x", str(package), str(program.parents[2]))
@@ -125,7 +137,9 @@ def promtool(tmp_path):
 
 
 @pytest.mark.long
-def test_each_alert_fires_for_its_cause_and_no_other(tmp_path, promtool):
+def test_each_alert_fires_for_its_cause_and_no_other(tmp_path):
+    promtool = prometheus_program("promtool", tmp_path)
+
     def expecting(time, alerts):
         return {
             "expr": 'count by (alertname) (ALERTS{alertstate="firing"})',

@@ -308,3 +308,13 @@ def test_the_keyboard_reaches_everything(browser: Browser) -> None:
         press("Escape", 27)
         assert browser.run("document.querySelectorAll('figcaption .soft').length") == 0
         assert browser.run("document.querySelectorAll('figure svg[role=img][aria-label]').length") == 4
+
+
+def test_a_node_that_holds_replies_gets_a_chart_of_their_waits(browser: Browser) -> None:
+    kv = EngineClient()
+    with shown(kv) as url:
+        browser.open(url)
+        browser.wait_for(lambda page: page.run("charts.samples.length") >= 1)
+        assert "Wait for the quorum" not in browser.text("#charts")
+        kv.engine.statistics.stats.quorum_waits.add(0.3, 1)
+        browser.wait_for(lambda page: "Wait for the quorum" in page.text("#charts"))

@@ -78,17 +78,20 @@ class Chart {
 /** The charts of a node, and the cursor that they share. */
 class Charts {
   constructor(place, charts) {
-    Object.assign(this, { charts, samples: [], minutes: 5, cursor: null, pause: Infinity });
-    place.append(...charts.map((chart) => chart.figure));
-    for (const chart of charts) {
-      chart.picture.addEventListener("pointermove", (event) => {
-        if (chart.time) this.point(chart.time(event.clientX - chart.picture.getBoundingClientRect().left));
-      });
-      chart.picture.addEventListener("pointerleave", () => this.point(null));
-      chart.figure.addEventListener("blur", () => this.point(null));
-      chart.figure.addEventListener("keydown", (event) => this.step(event));
-    }
+    Object.assign(this, { place, charts: [], samples: [], minutes: 5, cursor: null, pause: Infinity });
+    for (const chart of charts) this.add(chart);
     new ResizeObserver(() => this.draw()).observe(place);
+  }
+
+  add(chart) {
+    this.charts.push(chart);
+    this.place.append(chart.figure);
+    chart.picture.addEventListener("pointermove", (event) => {
+      if (chart.time) this.point(chart.time(event.clientX - chart.picture.getBoundingClientRect().left));
+    });
+    chart.picture.addEventListener("pointerleave", () => this.point(null));
+    chart.figure.addEventListener("blur", () => this.point(null));
+    chart.figure.addEventListener("keydown", (event) => this.step(event));
   }
 
   get shown() {

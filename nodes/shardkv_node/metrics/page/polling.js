@@ -9,6 +9,8 @@ const charts = new Charts(byId("charts"), [
   new Chart("Memory", [["memory", "used"], ["resident", "process"]], bytes, linear(1024)),
   new Chart("Network per second", [["received", "in"], ["sent", "out"]], bytes, linear(1024)),
 ]);
+/** Only a node that has held a reply gets this chart. */
+const quorumChart = new Chart("Wait for the quorum", [["quorum_p50_us", "p50"], ["quorum_longest_us", "longest"]], microseconds, logarithmic);
 const clusterView = new ClusterView();
 const commands = new Commands();
 const known = { run: null, next: 0, cluster: null, clusterAt: -Infinity, slow: -1, entries: [], refused: new Set() };
@@ -39,6 +41,7 @@ async function news() {
   if (!report) throw new Error("This user may not run INFO.");
   const samples = report.samples.map((row) => Object.fromEntries(report.columns.map((column, place) => [column, row[place]])));
   charts.samples = [...charts.samples, ...samples].slice(-report.kept);
+  if (!charts.charts.includes(quorumChart) && samples.some((sample) => sample.quorum_p50_us !== null)) charts.add(quorumChart);
   charts.pause = 3 * report.step_seconds;
   known.next = report.next;
   return report;
