@@ -15,7 +15,7 @@ from shardkv.engine.fast_path.quorum import FastPathQuorum
 from shardkv.engine.replication.primary_stream import PrimaryFeed
 from shardkv.resp.request_bytes import pack_request
 from shardkv.state.replication import key_scopes, recent_writes
-from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, Recipient, revealed_in
+from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, Recipient, mark_replies, revealed_in
 from tests.faults.boundaries.cases import command_examples
 from tests.support.engine_client import EngineClient, FastPathClient, encode_words
 from tests.support.key_changes import CHANGES, Change, requests
@@ -215,3 +215,14 @@ def test_every_write_command_changes_only_keys_that_reads_then_wait_for():
             checked += 1
             assert shard.fast_path.awaited_offset(Recipient(), [key], 0.0) != AT_ONCE, (example.words, key)
     assert checked > 200
+
+
+def test_a_large_value_is_marked_without_a_copy_and_hides_no_other_output() -> None:
+    large = bytes(100_000)
+    out = [b"*1\r\n", b"$100000\r\n", large, b"\r\n"]
+    mark_replies(out, 0, [b"key"])
+    assert out == [b"*1\r\n$100000\r\n", large, b"\r\n"]
+    assert out[1] is large
+    assert set(revealed_in(out)) == {b"key"}
+    assert revealed_in([*out, large]) is None
+    assert revealed_in([out[0], bytes(100_000)]) is None

@@ -6,6 +6,7 @@ from collections import Counter
 from functools import cache, partial
 from random import Random
 
+import msgpack
 import pytest
 
 from shardkv.cluster.nodes import ALL_SLOTS
@@ -13,6 +14,7 @@ from shardkv.commands.cluster.migration.migrateslots import receive
 from shardkv.engine.cluster.migration import outgoing_slots
 from shardkv.engine.cluster.migration.outgoing_slots import OutgoingSlots
 from shardkv.engine.replication.aof_replay import Replay
+from shardkv.errors import ReplyError
 from shardkv.keyspace.slots import key_slot
 from shardkv.persist.aof.records import Recorder
 from shardkv.resp.parser import RequestParser
@@ -155,3 +157,15 @@ def test_keys_in_transit_neither_expire_nor_are_evicted() -> None:
     kv.engine.keys.databases.in_transit.clear()
     kv.engine.keys.expiring.step(kv.now + 10, 1)
     assert not kv.contents()
+
+
+@pytest.mark.parametrize(
+    "packed", [b"", b"\xc1", b"\x01", msgpack.packb({b"a": 9, b"b": 256}), msgpack.packb({"a": 9})]
+)
+def test_malformed_counters_of_migrating_keys_change_nothing(packed: bytes) -> None:
+    target = EngineClient()
+    target("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
+    target("SET", "a", 1)
+    with pytest.raises(ReplyError, match="Bad data format"):
+        receive(target.engine.context, ALL_SLOTS, b"USAGE", [b"0", b"FREQ", packed])
+    assert target("OBJECT", "FREQ", "a") == 5

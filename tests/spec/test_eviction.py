@@ -590,3 +590,47 @@ def test_eviction_sends_an_invalidation_to_every_reader_of_the_key(kv: EngineCli
     kv("CONFIG", "SET", "maxmemory", 0)
     for cached in clients.values():
         assert kv("EXISTS", *cached) == len(cached)
+
+
+# ---- several databases, and values of very different sizes
+
+
+@pytest.mark.parametrize("policy", ["allkeys-lru", "volatile-lru", "allkeys-lrm"])
+@pytest.mark.parametrize("swaps", [False, True])
+def test_old_keys_go_before_those_of_a_database_that_was_opened_later(
+    kv: EngineClient, policy: str, swaps: bool
+) -> None:
+    limited(kv, policy)
+    kv.wait(60_000)
+    fill(kv, 7000, "old", "EX", "1000")
+    kv.wait(10_000)
+    kv("SELECT", 1)
+    fill(kv, 300, "session", "EX", "1000")
+    kv("SWAPDB", 0, 1) if swaps else kv("SELECT", 0)
+    kv.wait(1000)
+    fill(kv, 1000, "new", "EX", "1000")
+    kv("SELECT", 0 if swaps else 1)
+    assert kv("DBSIZE") > 285
+
+
+def test_a_key_keeps_its_frequency_when_it_is_renamed_or_moved(kv: EngineClient) -> None:
+    limited(kv, "allkeys-lfu")
+    kv("SET", "a", "v")
+    kv("RESTORE", "b", 0, kv("DUMP", "a"), "FREQ", 100)
+    kv("RENAME", "b", "a")
+    kv("MOVE", "a", 1)
+    kv("SELECT", 1)
+    assert kv("OBJECT", "FREQ", "a") >= 100
+
+
+@pytest.mark.parametrize("policy", ["allkeys-lru", "volatile-lru", "volatile-ttl"])
+@pytest.mark.parametrize("size", [60_000, 200_000])
+def test_eviction_stops_at_the_key_that_makes_room(kv: EngineClient, policy: str, size: int) -> None:
+    limited(kv, policy, 1 << 30)
+    for number in range(100):
+        kv("SET", f"large:{number}", bytes(size), "EX", 100)
+    kv.wait(10_000)
+    fill(kv, 3000, "small", "EX", "1000")
+    limit = int(told(kv, "memory", "used_memory")) - 300_000
+    kv("CONFIG", "SET", "maxmemory-eviction-tenacity", 100, "maxmemory", limit)
+    assert 0 <= limit - int(told(kv, "memory", "used_memory")) < size + 1.2 * maxmemory.SPARE_BYTES

@@ -259,3 +259,13 @@ def test_keys_that_nothing_is_known_of_take_the_time_of_their_slot() -> None:
     usage.fill(SLOT, NOW // 1000 - 60)
     assert usage.idle_seconds(SLOT, b"k") == 0
     assert usage.idle_seconds(SLOT, b"{k}other") == 60
+
+
+def test_ties_in_one_database_do_not_displace_older_keys_of_another() -> None:
+    clock = Now()
+    first, second = (a_database(Recency(clock), number) for number in range(2))
+    put(second, b"old")
+    clock.now += 1000
+    for number in range(1000):
+        put(first, b"key:%d" % number)
+    assert choosing("allkeys-lru").choose([first, second], 5, 50)[0] == (second, [b"old"])

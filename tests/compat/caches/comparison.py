@@ -33,6 +33,7 @@ class Cache:
         self._listener.must("PSUBSCRIBE", "__keyevent@*__:evicted")
         self._readers = stack.enter_context(ExitStack())
         self._used: dict[tuple[int, bytes], Item] = {}  #: in the order of their last use
+        self._overhead = 0
         self.reads = self.hits = self.refusals = self.evictions = self.evictions_without_ttl = 0
         self.spare_bytes = 0  #: the most that an eviction has freed beyond the limit and its largest value
 
@@ -56,14 +57,17 @@ class Cache:
             for item in dict.fromkeys(missed)
         )
         self.refusals += sum(reply != "OK" for reply in replies)
-        used = self._field("memory", "used_memory")
+        used, overhead = self._fields("memory", "used_memory", "used_memory_overhead")
+        used += max(0, self._overhead - overhead)  # A database that changes its layout frees memory too.
+        self._overhead = overhead
         if sizes := self._evicted_sizes():
             self.spare_bytes = max(self.spare_bytes, self._limit - used - max(sizes))
         if step.slow_readers:
             self._replace_readers(step.items[0], step.slow_readers)
 
-    def _field(self, section: str, name: str) -> int:
-        return int(re.findall(rf"\n{name}:(\d+)", self._client.raw("INFO", section).decode())[0])
+    def _fields(self, section: str, *names: str) -> list[int]:
+        text = self._client.raw("INFO", section).decode()
+        return [int(re.findall(rf"\n{name}:(\d+)", text)[0]) for name in names]
 
     def _evicted_sizes(self) -> list[int]:
         """The sizes of the values that were evicted since the last call."""
@@ -77,7 +81,7 @@ class Cache:
 
     def _replace_readers(self, item: Item, count: int) -> None:
         self._readers.close()
-        wait_for(lambda: self._field("clients", "connected_clients") == 2)
+        wait_for(lambda: self._fields("clients", "connected_clients") == [2])
         self._evicted_sizes()  # The memory that the readers have freed is not an eviction's doing.
         for _ in range(count):
             reader = self._readers.enter_context(self._server.client())
