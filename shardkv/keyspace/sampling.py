@@ -55,25 +55,31 @@ class Drawing:
         self._known: dict[Database, tuple[tuple[list[int], list[int]], int]] = {}
 
     def choose(self, databases: Sequence[Database], samples: int, count: int) -> list[Batch]:
-        """Up to ``count`` keys to evict by database, worst first, possibly with duplicates or deleted keys."""
+        """About ``count`` keys to evict by database, worst first, possibly with duplicates or deleted keys."""
         eligible = [database for database in databases if self._eligible(database)]
         if not eligible:
             return []
         if self._order == "random":
-            return [self._random_keys(eligible, count)]
+            return self._random_keys(eligible, count)
         return self._worst_keys(eligible, samples, count)
 
     def _eligible(self, database: Database) -> int:
         """The number of evictable keys."""
         return database.expiring if self._volatile else database.size
 
-    def _random_keys(self, databases: Sequence[Database], count: int) -> Batch:
-        """Each database is as likely as any other to lose keys, as in Redis."""
-        database = self._rng.choice(databases)
-        keys: list[bytes] = []
-        self._judge(database, count, keys, [])
-        self._rng.shuffle(keys)
-        return database, keys[:count]
+    def _random_keys(self, databases: Sequence[Database], count: int) -> list[Batch]:
+        """Each database loses equally many keys, as in Redis. They take turns with growing portions, because a few
+        keys may already make room."""
+        share, drawn = -(-count // len(databases)), list[Batch]()
+        for database in self._rng.sample(databases, len(databases)):
+            keys: list[bytes] = []
+            self._judge(database, share, keys, [])
+            self._rng.shuffle(keys)
+            drawn.append((database, keys[:share]))
+        if len(drawn) == 1:
+            return drawn
+        portions = [slice(2**turn - 1, 2 ** (turn + 1) - 1) for turn in range(share.bit_length())]
+        return [(database, keys[portion]) for portion in portions for database, keys in drawn]
 
     def _worst_keys(self, databases: Sequence[Database], samples: int, count: int) -> list[Batch]:
         total = sum(map(self._eligible, databases))

@@ -634,3 +634,14 @@ def test_eviction_stops_at_the_key_that_makes_room(kv: EngineClient, policy: str
     limit = int(told(kv, "memory", "used_memory")) - 300_000
     kv("CONFIG", "SET", "maxmemory-eviction-tenacity", 100, "maxmemory", limit)
     assert 0 <= limit - int(told(kv, "memory", "used_memory")) < size + 1.2 * maxmemory.SPARE_BYTES
+
+
+def test_random_eviction_takes_equally_many_keys_from_each_database(kv: EngineClient) -> None:
+    fill(kv, 2000)
+    limited(kv, "allkeys-random", 2 * ROOM)
+    kv("SELECT", 1)
+    for number in range(500):
+        kv("SET", number, bytes(30_000))
+    large_ones = 500 - kv("DBSIZE")
+    kv("SELECT", 0)
+    assert large_ones / 2 < 2000 - kv("DBSIZE") < 2 * large_ones

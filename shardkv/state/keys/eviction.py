@@ -86,11 +86,12 @@ class Evicting:
         found = 0
         count = min(wanted, -(-LOOKED_AT // samples))
         for database, chosen in self._eviction.choose(self._shuffled_databases(), samples, count):
+            if (excess := self._databases.accounting.size - target) <= 0:
+                break
             if self._locks.holds:
                 chosen = [key for key in chosen if not self._locks.covers(key)]
             if database.in_transit:
                 chosen = [key for key in chosen if not database.is_in_transit(key)]
-            excess = self._databases.accounting.size - target
             gone = self._evict_keys(database, enough_keys(database.values, chosen, excess))
             if gone:
                 self._report(database, gone)
