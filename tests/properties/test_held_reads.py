@@ -223,6 +223,6 @@ def test_a_large_value_is_marked_without_a_copy_and_hides_no_other_output() -> N
     mark_replies(out, 0, [b"key"])
     assert out == [b"*1\r\n$100000\r\n", large, b"\r\n"]
     assert out[1] is large
-    assert set(revealed_in(out)) == {b"key"}
+    assert revealed_in(out) == [b"key"]
     assert revealed_in([*out, large]) is None
     assert revealed_in([out[0], bytes(100_000)]) is None

@@ -78,11 +78,12 @@ def mark_replies(out: list[bytes], start: int, keys: list[bytes] | None) -> None
 def revealed_in(out: list[bytes]) -> list[bytes] | None:
     """The keys that a session's output can reveal; None if it can reveal any."""
     keys: list[bytes] = []
-    next_id = 0
+    next_id, last_keys = 0, None
     for piece in out:
         if isinstance(piece, ReadReply):
-            keys += piece.keys
-            next_id = piece.next_id
+            if piece.keys is not last_keys:  # The pieces of one reply share their list.
+                keys += piece.keys
+            next_id, last_keys = piece.next_id, piece.keys
         elif id(piece) == next_id:
             next_id = 0
         else:

@@ -195,9 +195,8 @@ class Host:
             if self.times_deposed != times_deposed:
                 offset.clear()
                 raise Deposed
-        if replication.quorum_acks.waits and (instruments := self.ctx.statistics.instruments).watches_latency:
-            seconds = self.ctx.time.stopwatch() - began
-            instruments.record_latency(QUORUM_WAIT, seconds, replication.quorum_acks.slowest(0, began))
+        if replication.quorum_acks.waits:
+            self.ctx.statistics.instruments.record_latency(QUORUM_WAIT, self.ctx.time.stopwatch() - began)
 
     @property
     def awaits_log(self) -> bool:
