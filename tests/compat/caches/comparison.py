@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from contextlib import ExitStack
+from statistics import mean
 from typing import Final
 
 from tests.support.oracle import Redis88
@@ -14,7 +15,10 @@ from .workload import Item, Step, Workload
 
 #: The node's hit ratio may be so many points below Redis's.
 HIT_POINTS: Final = 3
-#: The same for the share of a database's most recently used keys that survive under LRU.
+#: Under a random policy, chance decides which large values stay, and Redis's own hit ratio varies by up to seven points
+#: between plays. If the node's is too low there, the mean of so many plays decides.
+RANDOM_PLAYS: Final = 6
+#: Like ``HIT_POINTS``, for the share of a database's most recently used keys that survive under LRU.
 SURVIVOR_POINTS: Final = 10
 #: After an eviction, memory may be below the limit by the largest evicted value and so many bytes.
 SPARE_BYTES: Final = 1 << 20
@@ -104,7 +108,16 @@ class Cache:
 
 
 def compare(seed: int) -> list[str]:
-    """Print the figures of a workload, the node's before Redis's, and return what the node has done wrong."""
+    """Return what the node does wrong in the workload of a seed."""
+    plays = [_play(seed)]
+    if plays[0][0] > HIT_POINTS and Workload(seed).policy.endswith("random"):
+        plays += [_play(seed) for _ in range(RANDOM_PLAYS - 1)]
+    faults = [fault for _, found in plays for fault in found]
+    return [*faults, "the hit ratio is too low"] if mean(points for points, _ in plays) > HIT_POINTS else faults
+
+
+def _play(seed: int) -> tuple[float, list[str]]:
+    """Print the figures, the node's first. Return by how many points its hit ratio is lower, and its faults."""
     workload = Workload(seed)
     print(f"seed {seed}: {workload.policy}, databases {workload.databases}: ", end="", flush=True)
     with ExitStack() as stack:
@@ -119,7 +132,6 @@ def compare(seed: int) -> list[str]:
         f"spare {ours.spare_bytes >> 10} / {theirs.spare_bytes >> 10} KB"
     )
     faults = {
-        "the hit ratio is too low": ours.hit_ratio < theirs.hit_ratio - HIT_POINTS,
         "a write has evicted more than it needed": ours.spare_bytes > SPARE_BYTES,
         "writes were refused": ours.refusals > theirs.refusals,
         "keys without a TTL were evicted": workload.policy.startswith("volatile") and ours.evictions_without_ttl,
@@ -127,4 +139,4 @@ def compare(seed: int) -> list[str]:
             workload.policy.endswith("lru") and any(kept[db] < kept_by_redis[db] - SURVIVOR_POINTS for db in kept)
         ),
     }
-    return [fault for fault, is_found in faults.items() if is_found]
+    return theirs.hit_ratio - ours.hit_ratio, [fault for fault, is_found in faults.items() if is_found]
