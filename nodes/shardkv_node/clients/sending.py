@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
+from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Final
 
-from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, revealed_in
+from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, join_small, revealed_in
+from shardkv.state.replication.reply_waits import ReplyWaits
 
 from ..process.clock import stopwatch
 from .connection import JOIN, SEND, SEND_LEAST
@@ -46,6 +48,8 @@ class Sender:
         self._stream = engine.replication.history.stream.pieces  #: writes not yet sent to replicas
         self.commit: Callable[[], None] | None = None  #: writes the AOF; called before replies are sent
         self.held: HeldReplies[Connection] = HeldReplies(engine.replication.quorum_acks)
+        engine.clients.limits.output.held = self.held.pieces
+        self.waits = ReplyWaits(self.held, engine.statistics)
         #: the clients whose last command was slow, each with their count of commands and with when that one began
         self._slow: dict[Connection, tuple[int, float]] = {}
 
@@ -61,7 +65,7 @@ class Sender:
         if connections.rounds is not None:
             connections.rounds.send_due()
         elif self.held.queue:
-            for connection, data in self.held.due():
+            for connection, data in self.held.due(partial(self.waits.count, now=stopwatch())):
                 self.release(connection, data)
         self._send_each(answered)
         if self._slow:
@@ -88,7 +92,11 @@ class Sender:
         if offset == AT_ONCE:
             self._send_now(connection)
             return
-        held.keep(connection, b"".join(out), offset, now)
+        pieces = join_small(out)
+        if len(pieces) > 1 and not self._engine.clients.limits.admits(connection.session, sum(map(len, pieces))):
+            return  # The pieces are released one by one, but the limit is for all together.
+        for piece in pieces:
+            held.keep(connection, piece, offset, now)
         out.clear()
         if connection.held >= UNREAD_MAX or offset - held.acks.released > unacknowledged_limit(held, now):
             self.pause_input(connection)
@@ -182,7 +190,7 @@ class Sender:
         for connection, (commands, began) in list(self._slow.items()):
             is_last = connection.session.commands == commands and not connection.session.closed
             if is_last and (replies := self.held.take_early(connection, began)):
-                self.release(connection, b"".join(replies))
+                self.release(connection, *replies)
             if not (is_last and connection.held):
                 del self._slow[connection]
 
@@ -190,6 +198,7 @@ class Sender:
         """Change what replies wait for, and cut off the clients whose replies will never be safe."""
         connections, downstream = self._connections, self._engine.replication.downstream
         downstream.flush()
+        self.waits.before_order(stopwatch())
         if order.renewing and not self.held.acks.waits and not any(unanswered()):
             order = replace(order, until=inf)  # No reply depends on the lease, and none will until it is renewed.
         if order.abandon:
@@ -200,6 +209,7 @@ class Sender:
                 connections.woken[connection.session] = None
                 self._count_released(connection, connection.held_before_input)
         downstream.await_copies(order)
+        self.waits.after_order(stopwatch())
 
     def _at_risk(self, unanswered: Iterable[Session]) -> Iterator[Connection]:
         """The connections of these sessions, and those of caching clients with held replies. During a refusal an
@@ -208,13 +218,13 @@ class Sender:
         yield from filter(None, (by_session.get(session.id) for session in unanswered))
         yield from (each for each in by_session.values() if each.held and each.session.tracking is not None)
 
-    def release(self, connection: Connection, data: bytes) -> None:
+    def release(self, connection: Connection, *pieces: bytes) -> None:
         """Send a held reply, but none of the client's later replies."""
         session = connection.session
-        self._count_released(connection, len(data))
+        self._count_released(connection, sum(map(len, pieces)))
         if session.closed:
             return
-        later, session.out[:] = session.out.copy(), (data,)
+        later, session.out[:] = session.out.copy(), pieces
         if session.plain and not later:
             self._send_now(connection)  # a plain session is not closing
             return

@@ -100,6 +100,7 @@ class Header:
     """Who leads the sender's shard, if the sender knows (``leaders.py``)."""
     fence: int = 0
     """The least offset with which a replica may replace the sender (``migration/fencing.py``)."""
+    metrics_port: int = 0
 
 
 @dataclass(slots=True)
