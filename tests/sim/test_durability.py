@@ -52,7 +52,12 @@ def disturb(world: DurableWorld, dice: Random) -> None:
         world.order(dice.choice(awake), Failover(force=dice.random() < 0.3))
 
 
-def live_through(seed: int, replicas: int = 1, steps: int = STEPS) -> DurableWorld:
+def isolate_a_primary(world: DurableWorld, dice: Random) -> None:
+    """Cut one primary off until the end of the history."""
+    world.partition(["n0"], list(world.hosts)[1:])
+
+
+def live_through(seed: int, replicas: int = 1, steps: int = STEPS, disturb=disturb) -> DurableWorld:
     """Run a random history, then let the cluster recover."""
     syncs = seed % 2 == 0
     world = DurableWorld(3 * (1 + replicas), seed, syncs=syncs, node_timeout=NODE_TIMEOUT, validity_factor=10)
@@ -181,13 +186,13 @@ def test_a_primary_without_slots_does_not_overwrite_a_replica_that_may_have_more
     world.until(lambda: world.view("n0").me.primary == world.id("n3"), 10, "the replica takes over")
 
 
-def go_wrong(mutation: Mutation, seed: int, most: int) -> bool:
+def go_wrong(mutation: Mutation, seed: int, most: int, **history) -> bool:
     """Whether any of the histories shows a violation with a rule disabled."""
     with pytest.MonkeyPatch.context() as patch:
         mutation(patch)
         for number in range(most):
             try:
-                found = faults(live_through(seed * 1000 + number))
+                found = faults(live_through(seed * 1000 + number, **history))
             except AssertionError:  # without the rule the cluster may not recover
                 continue
             if found:
@@ -198,7 +203,8 @@ def go_wrong(mutation: Mutation, seed: int, most: int) -> bool:
 @pytest.mark.parametrize("mutation", OBVIOUS)
 @pytest.mark.extended
 def test_without_a_rule_writes_are_lost(seed: int, mutation: Mutation) -> None:
-    assert go_wrong(mutation, seed, 40)
+    assert not faults(live_through(seed * 1000, steps=4, disturb=isolate_a_primary))
+    assert go_wrong(mutation, seed, 10, steps=4, disturb=isolate_a_primary)
 
 
 @pytest.mark.long
