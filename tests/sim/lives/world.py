@@ -225,13 +225,18 @@ class LivingWorld(MigratingWorld):
             self._elected_at[me.shard_id] = self.now, host.name
             self._excuse_what_it_lacks(host.name)
         has_left = me.shard_id != before.shard_id and before.is_primary and me.is_replica
-        if has_left and before.shard_id not in self._shard_of_key.values():
+        if has_left and self._was_empty(host.name, before):
             self.dissolved.add(before.shard_id)
         if me is not before and (me.slots, me.primary) != (before.slots, before.primary):
             self.diary.append((self.now, host.name, f"has keys {self._keys_of(me.slots)}, follows {me.primary}"))
             self.on_milestone(host.name)
         if me.slots or before.slots:
             self._check_single_server(host)
+
+    def _was_empty(self, name, primary):
+        """Whether a primary's shard had no slots. A replaced primary cannot tell, so the slots' last servers do."""
+        is_last_winner = self._elected_at.get(primary.shard_id, (0.0, name))[1] == name
+        return (is_last_winner and not primary.slots) or primary.shard_id not in self._shard_of_key.values()
 
     def _writable(self, host):
         """The slots for which a node would acknowledge a write, and until when."""
