@@ -52,6 +52,8 @@ def test_a_failed_scrape_gets_an_error_and_the_next_one_works(monkeypatch: pytes
             nursery.start_soon(server.run)
             with monkeypatch.context() as patch:
                 patch.setattr(metrics, "number", None)
+                assert b"redis_exporter_last_scrape_error 1" in await scrape(port)
+                patch.setattr(metrics, "steps", None)
                 assert (await scrape(port)).startswith(b"HTTP/1.1 500 ")
             assert (await scrape(port)).startswith(b"HTTP/1.1 200 ")
             nursery.cancel_scope.cancel()

@@ -9,6 +9,7 @@ that at the first scrape.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from contextlib import nullcontext
 from itertools import accumulate, chain
 from typing import Any, Final
 
@@ -47,12 +48,12 @@ CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 Fields = dict[str, Any]
 
 
-def steps(engine: Engine, faults: Faults) -> Iterator[bytes]:
-    """The text in pieces. A fault costs only the rest of its group, because alerts need the other metrics."""
+def steps(engine: Engine, faults: Faults | None = None) -> Iterator[bytes]:
+    """The text in pieces. With ``faults``, a fault costs only the rest of its group, because alerts need the others."""
     last, unfinished = "", 0
     for group in _groups(engine):
         unfinished += 1
-        with faults.contained("Collecting metrics"):
+        with nullcontext() if faults is None else faults.contained("Collecting metrics"):
             for piece in chain.from_iterable(map(_pieces, group)):
                 text = generate_latest(_Only(piece))
                 yield text if piece.name != last else _without_head(text)
