@@ -36,7 +36,7 @@ def test_info_and_metrics_keep_their_form(text: bytes) -> None:
 def test_a_label_that_is_not_utf8_is_escaped(monkeypatch: pytest.MonkeyPatch) -> None:
     family = GaugeMetricFamily("m", "", labels=["host"])
     family.add_metric(["caf\udce9"], 1)
-    monkeypatch.setattr(metrics, "families", lambda engine: [family])
+    monkeypatch.setattr(metrics, "_groups", lambda engine: [[family]])
     assert rb'm{host="caf\\xe9"} 1.0' in b"".join(metrics.steps(EngineClient().engine))
 
 
