@@ -114,6 +114,7 @@ def test_old_and_new_nodes_replicate_vote_and_move_slots_together(release: type[
         for giver, taker in [(0, 1), (1, 0)]:
             # Slots as a whole, and key by key.
             admin("reshard", places[0], "--from", places[giver], "--to", places[taker], "--slots", 1000, "--yes")
+            wait_for(lambda: agree(world), 60, "the replicas know it too, or redis-cli refuses")
             ends = ["--cluster-from", ids[giver], "--cluster-to", ids[taker], "--cluster-slots", 50]
             redis_cli("--cluster", "reshard", places[0], *ends, "--cluster-yes")
             wait_for(lambda: agree(world), 60, "all know who has the slots")
