@@ -1,8 +1,9 @@
 """Decides whether a primary is *confirmed*, which means that no other node can have replaced it.
 
 A primary that has restarted, has lost its lease or has just been elected may be out of date without knowing it. Until
-it is confirmed, it raises no config epoch, takes no slot, ends no offer, deletes no slot's keys, and gives no replica a
-full sync. Its headers have the flag UNCONFIRMED, so other shards give up nothing on its word either.
+it is confirmed, it asks for no offer's outcome, deletes no slot's keys, and gives no replica a full sync. It raises its
+config epoch or takes a slot only by an operator's command. Its headers have the flag UNCONFIRMED, so other shards give
+up nothing on its word either.
 """
 
 from __future__ import annotations

@@ -3,7 +3,8 @@
 With quorum durability that is so when the in-sync replicas have the slot state (``succession.py``). Otherwise a replica
 that was not connected could be elected. It would serve a slot that has left, or lack one that has arrived. So once the
 connected replicas have the state, the primary names its offset in ``Header.fence``, and renews its lease. A voter that
-has seen this header refuses a candidate with a smaller offset, unless the failover is forced.
+has seen this header refuses a candidate with a smaller offset, unless the failover is forced. It keeps that
+offset only in memory, so after its restart it must hear the primary again.
 """
 
 from __future__ import annotations

@@ -129,7 +129,7 @@ def prometheus_program(name, tmp_path):
     program = Path(shutil.which(name) or Path(sys.prefix, "prometheus/usr/bin", name))
     if not program.exists():
         if not debian_packages.has_apt():
-            pytest.skip(f"needs {name}")
+            pytest.skip(f"{name} is not on the PATH, and this system has no apt to download it")
         for package in debian_packages.Apt(tmp_path, beside=True).download("prometheus"):
             if package.name.startswith(("prometheus_", "promtool_")):
                 debian_packages.run("dpkg-deb", "-x", str(package), str(program.parents[2]))
