@@ -119,6 +119,8 @@ class Progress:
     """How many replicas are getting a full sync from this node."""
     replicated_offset: int = 0
     """The offset at which the state ``replicated`` ends."""
+    slot_state: SlotState | None = None
+    """The last slot state in the data, which says from which shard they are."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -168,7 +168,8 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
     if link == peer.links.outbound:
         peer.arrivals.last_on_outbound = core.now
         needs_pong = core.view.nodes[peer.id].flags & FAILING or core.now < peer.links.watched_until
-        if core.watching.by_voters and not needs_pong:
+        # Only a pong's header is applied to the view, so another answer replaces it only if it says nothing new.
+        if core.watching.by_voters and not needs_pong and says_the_same(header, peer.arrivals.known_header):
             peer.pings.postpone(core.now)
     peer.announced.summary = header.summary
     if peer.id in core.view.voter_list.ids:

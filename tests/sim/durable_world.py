@@ -349,9 +349,7 @@ class DurableWorld(Cluster):
         syncs = sum(
             other.linked == host.name and not self.is_offered(other) for other in map(self.stores.get, self.up())
         )
-        self._handle(
-            host, Progress(*progress, disk_fault=host.disk_is_full, full_syncs=syncs, replicated_offset=store.stated)
-        )
+        self._handle(host, Progress(*progress, host.disk_is_full, syncs, store.stated, state))
 
     def is_replicated(self, name: str, offset: int) -> bool:
         """Whether a primary's replicas have acknowledged an offset, as ``SlotStateStream`` decides that."""

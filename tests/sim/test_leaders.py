@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from shardkv.cluster import nodesconf
+from shardkv.cluster.bus.messages import Ping
 from shardkv.cluster.nodes import Leader
-from shardkv.cluster.orders import BumpEpoch, Failover, GiveSlots, Replicate
+from shardkv.cluster.orders import BumpEpoch, Failover, ForgetNode, GiveSlots, Replicate
 from shardkv.resp.replies import OK
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.migrating_world import MigratingWorld
@@ -235,3 +236,44 @@ def test_a_source_gives_nothing_to_a_leader_whose_successor_may_not_know_of_the_
             follows(world, name, primary)
     served_by(world, SLOT, "n0")
     assert world.final(SLOT) == [1]
+
+
+def test_the_keys_of_a_former_shard_are_not_taken_for_a_backup(seed):
+    world = cluster_with_empty_shard(seed, quorum=False)
+    write(world, SECOND, 1)
+    former = list(world.stores["n4"].log)
+    assert world.order("n4", Replicate(world.id("n0"), empty=True)) == OK
+    world.wait(3)
+    assert world.order("n4", Failover()) == OK
+    served_by(world, SLOT, "n4")
+    write(world, SLOT, 2)
+    world.crash("n4")
+    world.stores["n4"].disk = former
+    world.restart("n4")
+    write(world, SLOT, 3)
+    assert world.final(SLOT) == [1, 2, 3]
+
+
+def test_a_target_learns_of_the_release_from_a_voter_that_answers_its_lease_requests(seed):
+    world = cluster_with_empty_shard(seed, quorum=False)
+    world.deaf = {("n2", "n1")}
+    move(world, THIRD, "n2", "n1")
+    world.wait(0.2)
+    assert world.view("n1").taken
+    world.heal()
+    world.drops = lambda sender, receiver, message: (sender, receiver, type(message)) == ("n2", "n1", Ping)
+    world.until(lambda: not world.view("n1").taken, NODE_TIMEOUT, "the slot is released")
+
+
+def test_only_a_confirmed_source_ends_an_offer_to_a_forgotten_shard(seed):
+    world = cluster_with_empty_shard(seed, no_failover=True)
+    doubt(world, offer(world, 1 << SLOT, "n0", "n6"), "n0")
+    world.crash("n6", "n7")
+    isolate(world, "n0")
+    world.wait(NODE_TIMEOUT)
+    for name in ("n6", "n7"):
+        assert world.order("n0", ForgetNode(world.id(name))) == OK
+    world.wait(NODE_TIMEOUT)
+    assert world.view("n0").offers
+    world.heal()
+    served_by(world, SLOT, "n0")

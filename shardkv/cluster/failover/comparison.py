@@ -148,9 +148,17 @@ def _has_reloaded(core: Core, peer: Peer, copy_id: str) -> bool:
     return core.comparison.copy_ids.get(peer.id, "") not in ("", copy_id) and not _is_loading(peer)
 
 
+def _has_keys(core: Core) -> bool:
+    """Whether this node has keys that count in its shard. Its disk may still have those of its former shard. Keys from
+    another cluster do count, because the operator has put them there."""
+    state, view = core.data.slot_state, core.view
+    is_from_other_shard = state is not None and state.shard != view.me.shard_id and state.primary in view.nodes
+    return bool(core.data.keys) and not is_from_other_shard
+
+
 def _has_nothing(core: Core) -> bool:
     """Whether this node has restarted with no data at all, although its shard has an in-sync set."""
-    return guarding_set(core) is not None and not core.data.keys and not core.position.offset
+    return guarding_set(core) is not None and not _has_keys(core) and not core.position.offset
 
 
 def _expected(core: Core, able: list[Peer]) -> list[Peer]:
@@ -190,7 +198,7 @@ def _has_more(core: Core, peer: Peer) -> bool:
     unknown = not (mine.offset and peer.announced.position is not None and peer.announced.position.offset)
     if unknown and noted is not None and noted.names(peer.id) and not noted.names(core.view.myself):
         return bool(peer.announced.keys)  # there is nothing to compare, and only that copy was in sync
-    if not core.data.loading and core.data.keys and not mine.offset:
+    if not core.data.loading and _has_keys(core) and not mine.offset:
         return False  # a backup, or the AOF of a version before 0.5.0
     if peer.announced.position is None:  # a version before 0.5.0, whose offset also counts pings
         return bool(peer.announced.keys) and peer.announced.offset > max(core.data.offset, mine.offset)

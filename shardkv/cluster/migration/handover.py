@@ -144,7 +144,8 @@ def tend_offers(core: Core) -> None:
 def _check_offer(core: Core, offer: Offer) -> None:
     view, taker = core.view, core.view.taker_of(offer)
     if taker is None or taker.id == view.myself:
-        _resume(core, offer, "whose shard has left the cluster")
+        if is_confirmed(core):
+            _resume(core, offer, "whose shard has left the cluster")
     elif not offer.slots & view.me.slots:
         core.set_view(view.without_offer(offer))
     elif _has_lost_target(core, offer):
