@@ -5,7 +5,7 @@
    two steps, first for the leader and then for the node that has promised it.
 
    The model leaves out the comparison of disks after all members have restarted, and TAKEOVER. All three nodes are
-   voters here; leases.pml has voters that are fewer than the nodes.
+   acceptors here; acceptors.pml lets them change.
    -DWITHOUT=n removes rule n. `make model` sets the bounds. */
 
 #define RULE(n)      (WITHOUT != n)

@@ -90,15 +90,32 @@ def test_a_replaced_primary_does_harm_without_each_rule_about_leaders(spin, tmp_
     assert "assertion violated" in check_handover(spin, tmp_path, **RETURNING[0], WITHOUT_LEADERS=rule)
 
 
-def check_leases(spin, folder, **changes):
-    return verify(spin, folder, "leases.pml", {"WITHOUT": 0, "OLD": 2, "FORCE": 0} | changes)
+#: Four successive voter lists, as ``acceptors.pml`` reads them.
+CHANGES = {
+    "replacing the only voter": {"IDS": 1326, "KINDS": 3333},
+    "replacing two of three": {"IDS": 7326, "KINDS": 3333},
+    "after an upgrade": {"IDS": 1322, "KINDS": 1123},
+    "after an upgrade, with another voter": {"IDS": 1132, "KINDS": 1233},
+    "in a rollback": {"IDS": 1322, "KINDS": 3221},
+    "in a rollback, with another voter": {"IDS": 1132, "KINDS": 3211},
+}
 
 
-@pytest.mark.parametrize("bounds", [{}, {"OLD": 0}, {"OLD": 1}], ids=str)
-def test_the_lease_of_the_voters_is_enough(spin, tmp_path, bounds):
-    assert_holds(check_leases(spin, tmp_path, **bounds), bounds)
+def check_acceptors(spin, folder, change, **bounds):
+    return verify(spin, folder, "acceptors.pml", {"WITHOUT": 0, "OLD": 2, "FORCE": 0} | CHANGES[change] | bounds)
+
+
+@pytest.mark.parametrize("leases", [0, 1])
+@pytest.mark.parametrize(
+    ("change", "old"),
+    [(each, 2) for each in CHANGES] + [(each, old) for each in ("after an upgrade", "in a rollback") for old in (0, 1)],
+)
+def test_the_acceptors_may_change(spin, tmp_path, change, old, leases):
+    assert_holds(check_acceptors(spin, tmp_path, change, LEASES=leases, OLD=old), change)
 
 
 @pytest.mark.parametrize("bounds", [{"WITHOUT": 1}, {"WITHOUT": 2}, {"WITHOUT": 3, "OLD": 1}, {"FORCE": 1}], ids=str)
-def test_that_lease_needs_each_rule_and_the_consent_of_the_voters(spin, tmp_path, bounds):
-    assert "assertion violated" in check_leases(spin, tmp_path, **bounds)
+def test_a_change_of_acceptors_needs_each_rule_and_the_consent_of_the_voters(spin, tmp_path, bounds):
+    assert "assertion violated" in check_acceptors(
+        spin, tmp_path, "in a rollback" if "OLD" in bounds else "replacing the only voter", LEASES=0, **bounds
+    )
