@@ -116,6 +116,10 @@ class LoneCluster:
     def endpoint_statistics(self) -> list[tuple[str, int]]:
         return []
 
+    def when_uncongested(self, callback: Callable[[], None]) -> None:
+        """There is no bus to wait for."""
+        callback()
+
     def when_taken(self, slots: int, callback: Callable[[], None]) -> None:
         callback()
 

@@ -20,13 +20,11 @@ from typing import TYPE_CHECKING
 from .events import Credential, LinkUp, Received
 from .nodes import HANDSHAKE
 from .peers import Peer
+from .timing import LOG_INTERVAL, SLOW_ANSWER
 
 if TYPE_CHECKING:
     from .core import Core
 
-_COMPLAIN_EVERY = 10.0
-_TIME_TO_PROVE = 1.0
-"""Seconds in which a member must renew its proof, after a link without one has used its id."""
 _REASONS = {
     Credential.MISSING: "it shares no password with this node (requirepass, masterauth)",
     Credential.UNSUPPORTED: "its release cannot prove a password; to admit it, send this node CLUSTER MEET with its "
@@ -64,7 +62,7 @@ def admit_message(core: Core, event: Received) -> bool:
     elif core.now >= peer.proven_until:
         return True
     elif peer.proven_until == float("inf"):  # an impostor, or its password has changed: a new link will tell
-        peer.proven_until = core.now + _TIME_TO_PROVE
+        peer.proven_until = core.now + SLOW_ANSWER
         if peer.links.outbound is not None:
             core.cut(peer.links.outbound)
     core.cut(event.link)
@@ -72,6 +70,6 @@ def admit_message(core: Core, event: Received) -> bool:
 
 
 def _complain(core: Core, event: Received, reason: str) -> None:
-    if core.now >= core.refused_at + _COMPLAIN_EVERY:
+    if core.now >= core.refused_at + LOG_INTERVAL:
         core.refused_at = core.now
         core.log("warning", f"A node at {event.peer_ip} cannot join: {reason}")

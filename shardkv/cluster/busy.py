@@ -15,6 +15,7 @@ from hashlib import sha256
 from typing import TYPE_CHECKING, Final
 
 from .events import Hinted
+from .timing import SILENCE
 
 if TYPE_CHECKING:
     from .core import Core
@@ -24,8 +25,6 @@ MAGIC: Final = b"B"
 """The first byte of a hint. The node's ID and a value of its chain follow."""
 VALUE_SIZE: Final = 16
 HINT_SIZE: Final = len(MAGIC) + 40 + VALUE_SIZE
-HINT_INTERVAL: Final = 0.125
-"""The time between two hints, as a fraction of the node timeout."""
 _MOST_MISSED: Final = 32
 """A hint still counts if this many before it were lost."""
 
@@ -67,4 +66,4 @@ def receive_hint(core: Core, event: Hinted) -> None:
 def is_busy(core: Core, node: str) -> bool:
     """Whether a peer is inside a slow request, or has finished one so recently that its answers may still be due."""
     peer = core.peers.get(node)
-    return peer is not None and core.now < peer.hints.received + core.settings.node_timeout / 2
+    return peer is not None and core.now < peer.hints.received + core.settings.node_timeout * SILENCE

@@ -15,15 +15,13 @@ from .events import Received
 from .gossip import ping_without_gossip
 from .nodes import FAILING, NOADDR
 from .peers import Peer
+from .timing import LOG_INTERVAL, SILENCE, SLOW_ANSWER
 
 if TYPE_CHECKING:
     from .core import Core
 
-_TIME_TO_ANSWER = 1.0
-"""The most seconds for which a new process waits until the original has answered a dial or a ping."""
 _MAX_CLONES = 64
 """How many new processes are remembered for each peer."""
-_LOG_EVERY = 10.0
 
 
 def admit_process(core: Core, event: Received) -> bool:
@@ -61,7 +59,7 @@ def _first_heard(core: Core, peer: Peer, process: int) -> float:
 def _may_answer(core: Core, peer: Peer) -> bool:
     """Whether nothing shows yet that the original is gone."""
     asked = peer.pings.unanswered_since or (core.now if peer.links.is_up else peer.links.dialled_at or core.started)
-    patience = min(_TIME_TO_ANSWER, core.settings.node_timeout / 2)
+    patience = min(SLOW_ANSWER, core.settings.node_timeout * SILENCE)
     return not peer.links.redials and core.now < max(asked, peer.hints.received) + patience
 
 
@@ -83,6 +81,6 @@ def receive_duplicate(core: Core, message: Duplicate) -> None:
 
 
 def _warn(core: Core, text: str) -> None:
-    if core.now >= core.clone_logged_at + _LOG_EVERY:
+    if core.now >= core.clone_logged_at + LOG_INTERVAL:
         core.clone_logged_at = core.now
         core.log("warning", text)

@@ -10,7 +10,7 @@ replaces. All modules add to ``out``, the effects that the current event has had
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from heapq import heappush
 from math import ceil
 from typing import TYPE_CHECKING
@@ -26,6 +26,7 @@ from .bus.messages import (
     Pong,
     Publish,
     PublishBatch,
+    PublishShard,
 )
 from .effects import Connect, Disconnect, Effect, Follow, Level, Log, Send
 from .events import Progress
@@ -42,7 +43,9 @@ from .quorum.state import Backing, Leadership, Recording, Replies, Selection, St
 from .replica_lag import ReplicaLag
 from .state import GossipRate, Health, Pacing, Partners, Search, Watching
 from .summary import Summary
+from .timing import RECHECK, RECONNECTING, SLOW_ANSWER
 from .view import ClusterView
+from .voters.records import VOTERS
 from .voters.state import Change, Leases
 
 if TYPE_CHECKING:
@@ -50,8 +53,6 @@ if TYPE_CHECKING:
 
     from .settings import Settings
 
-_LONGEST_REDIAL = 1.0
-_FEW_PEERS = 16
 _OPEN_SLOTS_TOLD = 256
 """The most migrating or importing slots that a header lists. Manual resharding does not open more at once."""
 
@@ -78,7 +79,7 @@ class Core:
         self.has_certain_claims = False
         """Whether it also had its in-sync set, if it needs one. Its headers say so."""
         self.health = Health(now, newborn=view.newborn)
-        self.watch = Watch(now)
+        self.primary_watch = Watch(now)
         self.replica_staleness = ReplicaStaleness()
         self.replica_lag = ReplicaLag()
         self.election = Election(closed_epoch=view.last_vote_epoch)
@@ -92,8 +93,10 @@ class Core:
         self.leases = Leases(was_needed=view.me.owns_slots or has_replicas)
         self.partners = Partners()
         self.change: Change | None = None
+        self.voters_change_until = now
+        """Until this time another node may be in the middle of a change of voters."""
         self.leadership = Leadership()
-        self.backing = Backing(view.voter_list)
+        self.backing = Backing()
         self.replies = Replies()
         self.recording = Recording(view.in_sync)
         self.selection = Selection()
@@ -126,13 +129,8 @@ class Core:
         """When this node next broadcasts its configuration."""
         self.stalled_until = float("-inf")
         """When this node last found that it had stood still."""
-        self.overload_seconds = 0.0
-        self.overloaded_until = float("-inf")
-        """Until this time this node takes the cluster for overloaded (``stalls.py``)."""
-        self.short_of_cpu_until = float("-inf")
-        """Until this time the overload rests on a delay that this node has seen, and not only on lost peers."""
-        self.last_delay_began = float("-inf")
-        """When the latest delay began that this node has taken for a sign of overload."""
+        self.lateness = 0.0
+        """By how many seconds this node's timers have recently been late (``stalls.py``)."""
         self.refused_at = float("-inf")
         """When this node last logged that another node cannot join."""
         self.clone_logged_at = float("-inf")
@@ -141,6 +139,8 @@ class Core:
         self.search = Search(now)
         self.sent: dict[type, int] = dict.fromkeys(COUNTER_NAMES, 0)
         self.received: dict[type, int] = dict.fromkeys(COUNTER_NAMES, 0)
+        self.dropped_messages = 0
+        """How many published messages were not sent to a peer (``publishing.py``)."""
         self._links_made = 0
         self._entries_made = 0
         self._header: Header | None = None
@@ -158,9 +158,9 @@ class Core:
         self.view = view
 
     @property
-    def is_large(self) -> bool:
-        """Whether the cluster has voters, and so many nodes that their links alone can overload a host."""
-        return len(self.peers) > _FEW_PEERS and bool(self.view.voter_list.ids)
+    def relies_on_voters(self) -> bool:
+        """Whether the voters alone are the acceptors, and watch all nodes on behalf of the others."""
+        return self.view.voter_list.acceptors == VOTERS
 
     @property
     def needs_lease(self) -> bool:
@@ -273,11 +273,7 @@ class Core:
         """Ping a peer regularly for a while, whether or not this node always does."""
         if self.now >= peer.links.watched_until:
             self.schedule_check(peer, self.now)
-        peer.links.watched_until = self.now + self.settings.node_timeout * 0.75
-
-    def untried_peers(self) -> Iterator[Peer]:
-        """Yield the peers that wait for their turn to be dialled, except those whose last dial has failed."""
-        return (peer for peer in map(self.peers.get, self.pacing.waiting) if peer and not peer.links.redials)
+        peer.links.watched_until = self.now + self.settings.node_timeout * RECONNECTING
 
     def dial(self, peer: Peer) -> None:
         """Request a link to a peer that has none."""
@@ -308,8 +304,13 @@ class Core:
         """Record the link on which a peer sends its requests."""
         peer.links.inbound = link
         self.inbound[link] = peer.id
-        if not peer.links.is_up:
-            self.watch_peer(peer)
+        if peer.links.is_up:
+            return
+        if peer.links.outbound is not None and self.now >= peer.links.dialled_at + SLOW_ANSWER + self.lateness:
+            self.cut(peer.links.outbound)  # The peer runs, so this dial has gone to a process that is no more.
+        peer.links.allow_redial(self.now)
+        self.schedule_check(peer, self.now)
+        self.watch_peer(peer)
 
     def lose(self, link: int) -> None:
         """Record that a link has closed."""
@@ -323,9 +324,8 @@ class Core:
             return
         was_up = peer.links.is_up
         peer.links.outbound, peer.links.is_up, peer.links.is_accepted = None, False, False
-        peer.links.silent_links += was_up
         peer.links.redials = 0 if was_up else peer.links.redials + 1
-        peer.links.redial_at = self.now + min(0.1 * 2 ** min(peer.links.redials, 10), _LONGEST_REDIAL)
+        peer.links.redial_at = self.now + min(RECHECK * 2 ** min(peer.links.redials, 10), SLOW_ANSWER)
         if not self.now < peer.links.check_at < peer.links.redial_at:
             # Keep an earlier check if there is one: a failed connect must not delay PFAIL.
             self.schedule_check(peer, peer.links.redial_at)
@@ -334,7 +334,7 @@ class Core:
         """Queue a message on a link and count it."""
         self.sent[type(message)] += 1
         if type(message) is PublishBatch:
-            self.sent[Publish] += len(message.messages)
+            self.sent[PublishShard if message.sharded else Publish] += len(message.messages)
         self.out.append(Send(link, message))
 
     def send_to(self, node: NodeId, message: Message) -> None:

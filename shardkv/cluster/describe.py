@@ -21,6 +21,7 @@ from .peers import Liveness
 from .routing import client_port
 from .settings import Endpoint, Settings
 from .view import ClusterView
+from .voters.records import VOTERS
 
 _UNHEARD = Liveness(connected=False)
 Seen = Mapping[NodeId, Liveness]
@@ -85,6 +86,7 @@ def info_text(
     ]
     if view.voter_list.ids:
         rows += [("cluster_voters", len(view.voter_list.ids)), ("cluster_voters_ok", len(view.reachable_voters()))]
+        rows.append(("cluster_voters_record_sets", int(view.voter_list.acceptors == VOTERS)))
     if view.overdue:
         rows.append(("cluster_slots_in_doubt", _doubts_text(view)))
     for counts, way in ((sent, "sent"), (received, "received")):
@@ -144,17 +146,18 @@ def _endpoint_reply(node: Node, settings: Settings, tls: bool) -> list[Reply]:
 
 def shards_reply(view: ClusterView, seen: Seen, settings: Settings) -> list[Reply]:
     """CLUSTER SHARDS: the slots and the nodes of each shard, its primary first. A primary that was replaced stays in
-    its shard, although it becomes a replica only when it returns."""
+    its shard, where it is listed as failed, or else as a replica that is loading."""
     primaries = [node for node in view.nodes.values() if node.is_primary and not node.flags & HANDSHAKE]
-    owners = {node.shard_id: node for node in primaries if node.slots and node.shard_id}
+    owners = {node.shard_id: node for node in primaries if node is view.leader_of(node.shard_id)}
+    owners |= {node.shard_id: node for node in primaries if node.slots and node.shard_id}
     members: dict[NodeId, list[Node]] = {}
-    for primary in sorted(primaries, key=lambda node: not node.slots):
+    for primary in sorted(primaries, key=lambda node: node is not owners.get(node.shard_id)):
         owner = primary if primary.slots else owners.get(primary.shard_id, primary)
         members.setdefault(owner.id, []).extend([primary, *view.replicas_of(primary.id)])
     return [
         {
             b"slots": list(_edges(primary.slots)),
-            b"nodes": [_member_reply(node, seen, settings) for node in members[primary.id]],
+            b"nodes": [_member_reply(node, primary, seen, settings) for node in members[primary.id]],
         }
         for primary in primaries
         if primary.id in members
@@ -166,7 +169,7 @@ def _edges(slots: int) -> tuple[int, ...]:
     return tuple(edge for run in ranges_of(slots) for edge in run)
 
 
-def _member_reply(node: Node, seen: Seen, settings: Settings) -> dict[bytes, Any]:
+def _member_reply(node: Node, primary: Node, seen: Seen, settings: Settings) -> dict[bytes, Any]:
     reply: dict[bytes, Any] = {b"id": node.id.encode()}
     if node.port:
         reply[b"port"] = node.port
@@ -176,9 +179,10 @@ def _member_reply(node: Node, seen: Seen, settings: Settings) -> dict[bytes, Any
     reply[b"endpoint"] = (_endpoint(node, settings) or "").encode()
     if node.hostname:
         reply[b"hostname"] = node.hostname.encode()
-    reply[b"role"] = b"replica" if node.is_replica else b"master"
+    is_stepping_down = node.is_primary and node is not primary and not node.failing
+    reply[b"role"] = b"replica" if node.is_replica or is_stepping_down else b"master"
     reply[b"replication-offset"] = seen.get(node.id, _UNHEARD).offset
-    reply[b"health"] = _health(node, seen)
+    reply[b"health"] = b"loading" if is_stepping_down else _health(node, seen)
     if node.zone:
         reply[b"availability-zone"] = node.zone.encode()
     return reply

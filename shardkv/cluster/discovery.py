@@ -22,21 +22,12 @@ from .effects import Resolve
 from .events import Received
 from .gossip import may_gossip, ping
 from .nodes import HANDSHAKE, Node
-from .pacing import is_paced
 from .peers import Peer
-from .stalls import delay_to_save_cpu
+from .timing import GIVE_UP, HOUSEKEEPING, LONGEST_SEARCH_PAUSE, RECHECK, SILENCE
 
 if TYPE_CHECKING:
     from .core import Core
 
-_FIRST_PAUSE = 0.1
-"""Seconds from startup or a lost link to the first search; a live node answers sooner. The interval then doubles."""
-_LONGEST_PAUSE = 30.0
-"""The longest interval between two searches while the cluster is up. A missing node has then probably failed, or will
-search by itself."""
-_LOOK_EVERY = 1.0
-_PATIENCE = 5.0
-"""The PING timeout for a probed address, in seconds."""
 _HOSTS_MAX = 16
 _PLACES_MAX = 16
 """The most hosts resolved, and addresses dialled per result, in one search. A few suffice, since gossip does the
@@ -52,40 +43,36 @@ def search(core: Core) -> None:
         state.due = float("inf")
         return
     missing = _missing_nodes(core)
-    # While CPU time is short and some links work, the missing nodes may only be slow.
-    delay = delay_to_save_cpu(core) if missing and any(peer.links.is_up for peer in core.peers.values()) else 0.0
     for link, since in list(state.dialled.items()):
-        if not missing or core.now >= since + _PATIENCE:
+        if not missing or core.now >= since + GIVE_UP:
             _close_probe(core, link)
     if not missing:
         state.places.clear()
     elif len(missing) > state.missing:
-        state.pause = _FIRST_PAUSE
+        state.pause = RECHECK
         state.ask_at = core.now + state.pause
-    elif core.now >= state.ask_at + delay:
-        longest = _LONGEST_PAUSE if core.view.state == "ok" else core.settings.node_timeout / 2
+    elif core.now >= state.ask_at:
+        longest = LONGEST_SEARCH_PAUSE if core.view.state == "ok" else core.settings.node_timeout * SILENCE
         state.pause = min(2 * state.pause, longest)
         state.ask_at = core.now + state.pause
         core.out.append(Resolve(_hosts(core, missing)))
     state.missing = len(missing)
-    state.due = min(state.ask_at + delay, core.now + _LOOK_EVERY) if missing else core.next_random_ping
+    state.due = min(state.ask_at, core.now + HOUSEKEEPING) if missing else core.next_random_ping
 
 
 def _missing_nodes(core: Core) -> list[Node]:
-    """A node of a large cluster misses nobody while it reaches most voters, because they tell it of new addresses.
+    """A node that relies on the voters misses nobody while it reaches most, because they tell it of new addresses.
     Otherwise a failed host would have all nodes search at once."""
     view = core.view
-    if core.is_large:
-        voters = filter(None, map(core.peers.get, view.voter_list.ids))
-        if sum(voter.links.is_up or voter.links.is_accepted for voter in voters) + view.votes(view.me) >= view.quorum:
-            return []
-    unlinked = (peer for peer in core.peers.values() if not (peer.links.is_up or _is_new(core, peer)))
-    return [view.nodes[peer.id] for peer in unlinked if not is_paced(core, peer)]
+    voters = filter(None, map(core.peers.get, view.voter_list.ids))
+    if core.relies_on_voters and sum(voter.links.is_up for voter in voters) + view.votes(view.me) >= view.quorum:
+        return []
+    return [view.nodes[peer.id] for peer in core.peers.values() if not (peer.links.is_up or _is_new(core, peer))]
 
 
 def _is_new(core: Core, peer: Peer) -> bool:
     """Whether a peer's address has only just been learned, and no dial of it has failed."""
-    is_untried = peer.born > core.started and not (peer.links.redials or peer.links.silent_links)
+    is_untried = peer.born > core.started and not (peer.links.redials or peer.pings.acked)
     node = core.view.nodes[peer.id]
     return bool(node.flags & HANDSHAKE) or (is_untried and bool(node.ip))
 

@@ -23,14 +23,13 @@ from .effects import (
     Log,
     PauseWrites,
     Persist,
-    ProbeLink,
     Resolve,
     Route,
 )
 from .events import Stored
 from .view import ClusterView
 
-_SAFE = (PauseWrites, DropSlots, Resolve, ProbeLink, Deliver, DeliverBatch, Answer, Log)
+_SAFE = (PauseWrites, DropSlots, Resolve, Deliver, DeliverBatch, Answer, Log)
 
 
 class Records(Protocol):
@@ -75,7 +74,7 @@ class EffectOrder:
     def admits(self, effect: Effect) -> bool:
         """Take the machine's next effect, and return whether to perform it now."""
         if isinstance(effect, Persist):
-            number = self._records.write(effect.view, urgent=effect.awaited or effect.reported)
+            number = self._records.write(effect.view, urgent=effect.awaited or (effect.reported and effect.urgent))
             if effect.reported:
                 self._unreported.append((number, effect.view))
             if effect.awaited:

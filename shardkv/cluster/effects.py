@@ -9,18 +9,20 @@ sends requests on it, and replies return on the same link.
 
 ``Connect``
     Start connecting and return at once. Report ``LinkUp(link)`` when messages can be sent, and ``LinkLost(link)``,
-    once, if the connect fails or the link breaks later. Never reconnect: the machine schedules that.
+    once, if the connect fails or the link breaks later. Never reconnect: the machine schedules that. Keep an idle
+    link alive, and let it break if the other host stops answering.
 ``Disconnect``
     Close the link, or cancel its connect. Queued messages are still sent if possible. ``LinkLost`` is optional.
 ``Send``
     Queue the message without blocking. A closed link drops it; a link whose queue is full is closed and reported by
-    ``LinkLost``. A broadcast sends the same object to many links in a row: encode it once.
+    ``LinkLost``. A broadcast sends the same object to many links in a row: encode it once. All other messages
+    overtake the ``Published`` ones that are queued.
 ``Persist``
     Write nodes.conf (``nodesconf.dump(view)``) atomically, with fsync. If ``awaited``, it must be on disk before this
     node sends anything else, even for a later event; only logs, pauses, deletions and routes that add no slots may come
     first. Otherwise the change is safe to lose in a crash and may be written shortly after. ``opens``: it marks a slot
-    as migrating, and must be on disk before MIGRATE deletes a key of that slot. If ``reported``, write it without
-    delay, and then report ``Stored``.
+    as migrating, and must be on disk before MIGRATE deletes a key of that slot. If ``reported``, report ``Stored``
+    when it is on disk. If it is also ``urgent``, write it without delay.
 ``Route``
     Route client requests by this view from now on.
 ``Follow``
@@ -76,6 +78,7 @@ class Persist:
     awaited: bool = True
     opens: bool = False
     reported: bool = False
+    urgent: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,13 +89,6 @@ class Connect:
     node: NodeId
     ip: str
     port: int
-
-
-@dataclass(frozen=True, slots=True)
-class ProbeLink:
-    """Report ``LinkWorks`` at once, if the other host's TCP acknowledges what is sent on this outbound link."""
-
-    link: LinkId
 
 
 @dataclass(frozen=True, slots=True)
@@ -178,9 +174,10 @@ class Deliver:
 
 @dataclass(frozen=True, slots=True)
 class DeliverBatch:
-    """Several messages of another node's PUBLISH, each with its channel and payload."""
+    """Several messages of another node's PUBLISH or SPUBLISH, each with its channel and payload."""
 
     messages: tuple[tuple[bytes, bytes], ...]
+    sharded: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -195,7 +192,6 @@ Effect: TypeAlias = (
     Persist
     | Connect
     | Disconnect
-    | ProbeLink
     | Send
     | Route
     | Follow

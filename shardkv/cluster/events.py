@@ -47,13 +47,6 @@ class Received:
 
 
 @dataclass(frozen=True, slots=True)
-class LinkWorks:
-    """The answer to ``ProbeLink``. The peer is only slow, so a new link would not help."""
-
-    link: LinkId
-
-
-@dataclass(frozen=True, slots=True)
 class LinkAccepted:
     """The TCP connection of an outbound link exists. The bus limits how long its handshake may take."""
 
@@ -73,6 +66,13 @@ class LinkLost:
     """A link broke or a connect failed, other than by ``Disconnect``."""
 
     link: LinkId
+
+
+@dataclass(frozen=True, slots=True)
+class Dropped:
+    """This many published messages were queued on a link that has closed."""
+
+    count: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -188,8 +188,8 @@ Event: TypeAlias = (
     | Received
     | LinkAccepted
     | LinkUp
-    | LinkWorks
     | LinkLost
+    | Dropped
     | Ordered
     | Progress
     | Reconfigured

@@ -15,31 +15,19 @@ from typing import TYPE_CHECKING
 from .bus.messages import Fail
 from .nodes import ALL_SLOTS, FAIL, FAILING, NOFAILOVER, PFAIL, Node, NodeId
 from .peers import Peer
+from .publishing import drop_waiting
 from .quorum.durability import guarding_set
 from .retries import next_renewal
-from .stalls import delay_to_save_cpu, note_lost_peer
+from .timing import ELECTION_ROUND, RECHECK, RECONNECTING, REPORT_LIFE, SCAN_PAUSE, SHORTEST_PAUSE
 from .write_lease import accepts_requests_until
 
 if TYPE_CHECKING:
     from .core import Core
 
-_LOOK_AGAIN = 0.1
-_LOOK_SOON = 0.01
-_INTERREGNUM = 0.5
-"""Seconds for which a failed primary's slots count as covered if it has an eligible replica. A failover takes a few
-hundredths of a second, while clients back off much longer after CLUSTERDOWN."""
-_SCAN_PAUSE = 100e-6
-"""Seconds per known node between two scans of the node table. A thousand nodes may change at once, and a full scan
-after each change would starve all other work."""
-_RECONNECTING = 0.75
-"""After a partition, a node has heard from its peers within this fraction of the node timeout."""
-_REPORT_LIFE = 2
-"""How long a failure report is valid, in node timeouts."""
-
 
 def reports(core: Core, peer: Peer) -> int:
     """The number of failure reports for a node, after dropping expired ones."""
-    horizon = core.now - _REPORT_LIFE * core.settings.node_timeout
+    horizon = core.now - REPORT_LIFE * core.settings.node_timeout
     received = peer.failure.reports
     while received and next(iter(received.values())) < horizon:  # oldest first
         del received[next(iter(received))]
@@ -51,6 +39,7 @@ def suspect(core: Core, peer: Peer) -> None:
     core.set_view(core.view.flag(peer.id, on=PFAIL))
     core.add_suspect(peer.id)
     peer.failure.suspected_at = core.now
+    drop_waiting(core, peer)
     core.log("verbose", f"*** NODE {peer.id} possibly failing")
     mark_failed_if_agreed(core, peer)
 
@@ -61,7 +50,7 @@ def is_lost_alone(core: Core, node: Node) -> bool:
     peer = core.peers.get(node.id)
     if peer is None or not node.flags & PFAIL:
         return False
-    return core.now >= peer.failure.suspected_at + core.settings.node_timeout + delay_to_save_cpu(core)
+    return core.now >= peer.failure.suspected_at + core.settings.node_timeout + core.lateness
 
 
 def trust(core: Core, peer: Peer) -> None:
@@ -84,8 +73,8 @@ def trust_elected(core: Core, peer: Peer) -> None:
 
 
 def mark_failed_if_agreed(core: Core, peer: Peer) -> None:
-    """Mark a PFAIL node FAIL and broadcast that, if a majority agrees. In a large cluster only voters broadcast it,
-    because the others may get their reports long after the node has returned."""
+    """Mark a PFAIL node FAIL and broadcast that, if a majority agrees. If the voters watch all nodes, only they
+    broadcast it, because the others may get their reports long after the node has returned."""
     node = core.view.nodes[peer.id]
     if not node.flags & PFAIL or node.flags & FAIL or core.now < core.health.silent_until:
         return
@@ -93,7 +82,7 @@ def mark_failed_if_agreed(core: Core, peer: Peer) -> None:
         return
     core.log("notice", f"Marking node {node.id} ({node.human_nodename}) as failing (quorum reached).")
     mark_failed(core, peer)
-    if core.view.votes(core.view.me) or not core.is_large:
+    if core.view.is_acceptor:
         core.broadcast(Fail(core.header, node.id))
 
 
@@ -102,7 +91,7 @@ def mark_failed(core: Core, peer: Peer) -> None:
     core.set_view(core.view.flag(peer.id, on=FAIL, off=PFAIL))
     core.drop_suspect(peer.id)
     peer.failure.failed_at = core.now
-    note_lost_peer(core)
+    drop_waiting(core, peer)
 
 
 def clear_fail_if_safe(core: Core, peer: Peer) -> None:
@@ -116,7 +105,7 @@ def clear_fail_if_safe(core: Core, peer: Peer) -> None:
     if node.is_replica or not node.slots:
         what = "replica" if node.is_replica else "master without slots"
         core.log("notice", f"Clear FAIL state for node {named}:{what} is reachable again.")
-    elif core.now - peer.failure.failed_at > 2 * core.settings.node_timeout:
+    elif core.now - peer.failure.failed_at > REPORT_LIFE * core.settings.node_timeout:
         core.log(
             "notice",
             f"Clear FAIL state for node {named}: is reachable again and nobody is serving its slots after some time.",
@@ -156,7 +145,7 @@ def assess_if_due(core: Core) -> None:
         health.due = min(health.due, core.now if urgent else health.scan_paused_until)
     if core.now >= health.due:
         assess(core)
-        health.assessed, health.scan_paused_until = core.view, core.now + len(core.peers) * _SCAN_PAUSE
+        health.assessed, health.scan_paused_until = core.view, core.now + len(core.peers) * SCAN_PAUSE
 
 
 def assess(core: Core) -> None:
@@ -167,15 +156,15 @@ def assess(core: Core) -> None:
     if view.voter_list.ids and len(view.reachable_voters()) < view.quorum:
         core.health.silent_until = float("inf")
     else:
-        core.health.silent_until = min(core.health.silent_until, now + _RECONNECTING * settings.node_timeout)
+        core.health.silent_until = min(core.health.silent_until, now + RECONNECTING * settings.node_timeout)
     waiting_from_start = core.started + settings.writable_delay
     if core.health.newborn:
         if _in_minority(core):
-            core.health.due = now + _LOOK_SOON
+            core.health.due = now + SHORTEST_PAUSE
             return
         core.health.newborn = False
     elif view.me.is_primary and view.state == "fail" and (now < waiting_from_start or core.comparison.pending):
-        core.health.due = max(waiting_from_start, now + _LOOK_AGAIN)
+        core.health.due = max(waiting_from_start, now + RECHECK)
         return
     if _in_minority(core):
         healthy = False
@@ -207,8 +196,8 @@ def _in_minority(core: Core) -> bool:
     if not core.needs_lease:
         return reachable < view.quorum
     until = accepts_requests_until(core)
-    # Each grant of a voter causes a check too, so a large cluster saves the frequent ones.
-    next_check = next_renewal(core) if core.is_large else now + _LOOK_AGAIN
+    # Each grant of a voter causes a check too, so a cluster with a list saves the frequent ones.
+    next_check = next_renewal(core) if view.voter_list.ids else now + RECHECK
     core.health.due = until if now < until else next_check
     if now >= until and view.state == "ok" and view.voter_list.ids:
         core.log("warning", "This primary has no lease from a majority of the voters: refusing writes until it has.")
@@ -240,7 +229,7 @@ def _has_successor(core: Core, primary: Node) -> bool:
     peer = core.peers.get(primary.id)
     if peer is None or core.view.state != "ok":
         return False
-    until = peer.failure.failed_at + _INTERREGNUM
+    until = peer.failure.failed_at + ELECTION_ROUND
     heirs = (node for node in core.view.replicas_of(primary.id) if not node.flags & (FAIL | NOFAILOVER))
     if core.now >= until or next(heirs, None) is None:
         return False

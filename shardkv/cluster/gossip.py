@@ -17,15 +17,11 @@ from .failure_detection import receive_fail_report
 from .nodes import FAILING, HANDSHAKE, MASTER, MYSELF, NOADDR, PFAIL, SLAVE, UNKNOWN_YET, Node, NodeId
 from .peers import Peer
 from .summary import differing_groups, group_of
+from .timing import GOSSIP_PINGS, HOUSEKEEPING, QUICK_ANSWER, REPORT_LIFE
 
 if TYPE_CHECKING:
     from .core import Core
 
-_TIME_TO_ANSWER = 0.25
-"""Seconds for which a pending connect is not interrupted by an address from gossip."""
-_GOSSIP_PINGS_MAX = 32
-"""Pings per second that may carry gossip. Bounds its cost at any cluster size."""
-_RANDOM_PINGS_WITH_VOTERS = 0.25
 _SILENT = PFAIL | UNKNOWN_YET
 
 
@@ -49,23 +45,28 @@ def ping_without_gossip(core: Core, peer: Peer) -> None:
 def may_gossip(core: Core) -> bool:
     """Whether the next ping may carry gossip; only the first few per second do. Otherwise a node that joins a thousand
     others would spend seconds exchanging the same entries with each."""
-    if core.now >= core.gossip_rate.since + 1.0:
+    if core.now >= core.gossip_rate.since + HOUSEKEEPING:
         core.gossip_rate.since, core.gossip_rate.pings = core.now, 0
     core.gossip_rate.pings += 1
-    return core.gossip_rate.pings <= _GOSSIP_PINGS_MAX
+    return core.gossip_rate.pings <= GOSSIP_PINGS
 
 
 def has_news_for(core: Core, peer: Peer) -> bool:
     """Whether a regular ping needs gossip. A replica that has lost its primary needs to hear whether others have."""
-    if not core.watching.by_voters or core.suspects or core.now < core.gossip_rate.needed_until or core.watch.alerted:
+    if (
+        not core.relies_on_voters
+        or core.suspects
+        or core.now < core.gossip_rate.needed_until
+        or core.primary_watch.alerted
+    ):
         return True
-    return peer.announced.summary != core.summary.of(core.view) and not any(core.untried_peers())
+    return peer.announced.summary != core.summary.of(core.view) and not core.pacing.waiting
 
 
 def report_suspicion(core: Core, node: Node) -> None:
     """As a voter, tell the listed voters and the node's replicas at once that it is suspected."""
     view = core.view
-    core.gossip_rate.needed_until = core.now + 3 * core.settings.node_timeout
+    core.gossip_rate.needed_until = core.now + (1 + REPORT_LIFE) * core.settings.node_timeout
     if view.votes(view.me) and core.now >= core.health.silent_until:
         news = Pong(core.header, (_entry(view.nodes[node.id], core.peers[node.id]),))
         replicas = [replica.id for replica in view.replicas_of(node.id)]
@@ -73,11 +74,8 @@ def report_suspicion(core: Core, node: Node) -> None:
             core.send_to(receiver, news)
 
 
-def ping_random_peer(core: Core) -> Peer | None:
-    """Of five random nodes, ping the one with the oldest pong, and return it. With voters this only finds dead links
-    that are not watched, so most turns are left out."""
-    if core.watching.by_voters and core.rng.random() > _RANDOM_PINGS_WITH_VOTERS:
-        return None
+def ping_random_peer(core: Core) -> None:
+    """Of five random nodes, ping the one with the oldest pong."""
     oldest: Peer | None = None
     for _ in range(5 if core.ids else 0):
         peer = core.peers[core.ids[int(core.rng.random() * len(core.ids))]]
@@ -86,8 +84,7 @@ def ping_random_peer(core: Core) -> Peer | None:
         if oldest is None or peer.pings.pong_received < oldest.pings.pong_received:
             oldest = peer
     if oldest is not None:
-        (ping if oldest.pings.is_meeting or has_news_for(core, oldest) else ping_without_gossip)(core, oldest)
-    return oldest
+        ping(core, oldest)
 
 
 def _subjects(core: Core, to: NodeId) -> Iterable[NodeId]:
@@ -95,7 +92,7 @@ def _subjects(core: Core, to: NodeId) -> Iterable[NodeId]:
     of the nodes about which the receiver disagrees, above all the voters."""
     peers = core.peers
     dealt = core.deal(min(max(3, (len(peers) + 1) // 10), len(peers)))
-    if not core.watching.by_voters or to not in peers:
+    if not core.relies_on_voters or to not in peers:
         return dealt
     groups = differing_groups(core.summary.of(core.view), peers[to].announced.summary)
     disputed = [node for node in peers if group_of(node) in groups] if groups else []
@@ -113,7 +110,7 @@ def compose(core: Core, to: NodeId) -> tuple[GossipEntry, ...]:
         if (
             about != to
             and not node.flags & _SILENT
-            and (peer.links.outbound is not None or node.slots or core.watching.by_voters)
+            and (peer.links.outbound is not None or node.slots or core.relies_on_voters)
         ):
             entry = peer.pings.entry
             if entry is None or peer.pings.entry_node is not node or entry.pong_received != _last_answer(peer):
@@ -141,7 +138,7 @@ def _watches(core: Core, sender: Node, peer: Peer) -> bool:
     """With voters, only they and a node's shard watch it. An answer to another node does not show that it serves,
     because both may be on one host that is cut off."""
     view = core.view
-    return not core.watching.by_voters or view.votes(sender) or sender.shard_id == view.nodes[peer.id].shard_id
+    return not core.relies_on_voters or view.votes(sender) or sender.shard_id == view.nodes[peer.id].shard_id
 
 
 def absorb(core: Core, sender: Node | None, entries: tuple[GossipEntry, ...]) -> None:
@@ -167,7 +164,7 @@ def absorb(core: Core, sender: Node | None, entries: tuple[GossipEntry, ...]) ->
             continue
         # Only its own answer clears a failure, so this must not put off the ping.
         is_doubted = peer.pings.unanswered_since or peer.failure.reports or core.view.nodes[entry.id].flags & FAILING
-        if not is_doubted and not core.watching.by_voters and peer.pings.pong_received < answered <= now:
+        if not is_doubted and not core.relies_on_voters and peer.pings.pong_received < answered <= now:
             peer.pings.pong_received = answered
         # A link on which the peer has never answered may lead to whoever has its old address, even to this node.
         if not peer.links.is_up or peer.arrivals.last_on_outbound < peer.links.dialled_at:
@@ -195,7 +192,7 @@ def _add_unknown(core: Core, entry: GossipEntry, strangers: dict[NodeId, Node]) 
 def _moved(core: Core, peer: Peer) -> bool:
     """Whether an unresponsive node may have a new address. Unless all addresses can change at once, it has more likely
     failed, which a majority will confirm."""
-    is_unreachable = peer.links.outbound is None or core.now >= peer.links.dialled_at + _TIME_TO_ANSWER
+    is_unreachable = peer.links.outbound is None or core.now >= peer.links.dialled_at + QUICK_ANSWER
     return bool(core.settings.seeds) and is_unreachable
 
 

@@ -6,21 +6,20 @@ rescheduled if there is nothing to do. A thousand idle peers cost nothing.
 
 With a node timeout T, the rules are these:
 
-- A node pings a peer that it watches (``watching.py``) and that has not answered any node for T/2, and now and then one
-  of five random peers. A primary also pings a voter that has not answered its last lease request, and a voter pings a
-  primary whose next request is overdue.
-- It replaces a link older than 0.7 T on which nothing has arrived for T/2 since an unanswered ping. What the peer sends
-  on its own link says nothing about this one. While new links bring no answer, they are kept ever longer. In a
-  large cluster a link is kept for up to 8 T while the other host's TCP answers, because the handshakes of all nodes
-  would overwhelm a peer that is only slow.
+- A node pings a peer that it watches (``watching.py``) and that has not answered any node for T/2. Unless it relies
+  on voters, it also pings one of five random peers now and then. A primary pings a voter that has not answered its last
+  lease request, and a voter pings a primary whose next request is overdue.
+- It replaces a link older than 0.75 T on which nothing has arrived for T/2 since an unanswered ping. What the peer
+  sends on its own link says nothing about this one. The kernel finds the dead links on which no pings travel.
+- It gives up a dial after T, or earlier if the peer has opened a link of its own. It dials a peer that it does not
+  watch only once in T. Most dials wait for their turn (``pacing.py``).
 - It suspects a peer that is silent on both links for T since an unanswered ping. A voter expects a primary to speak
   by itself, so it counts from that primary's last message.
-- It abandons a handshake after T or one second, whichever is longer, and retries every second until then. If the
-  other host has accepted the connection, the node may only be short of CPU, and gets a minute.
+- It abandons a MEET after T or one second, whichever is longer, and retries every second until then. If the other
+  host has accepted the connection, the node there may only be short of CPU, and gets ``LONGEST_HANDSHAKE``.
 
-Silence counts only from a peer's last busy hint (``busy.py``). The time for which this node has stood still
-does not count (``stalls.py``). In a large cluster most dials wait for their turn (``pacing.py``), and a failed node is
-seldom dialled, because it dials the others when it returns.
+Silence counts only from a peer's last busy hint (``busy.py``). The time for which this node has stood still does not
+count, and its lateness is added (``stalls.py``).
 """
 
 from __future__ import annotations
@@ -28,52 +27,34 @@ from __future__ import annotations
 from heapq import heappop
 from typing import TYPE_CHECKING
 
-from .admission import forget_proof
-from .effects import ProbeLink
 from .failure_detection import suspect
 from .gossip import has_news_for, may_gossip, ping, ping_random_peer, ping_without_gossip, report_suspicion
-from .nodes import FAIL, FAILING, HANDSHAKE, NOADDR, Node
-from .pacing import is_paced, next_turn, note_dial_ended, request_dial, take_turn
+from .nodes import FAILING, HANDSHAKE, NOADDR, Node
+from .pacing import request_dial, take_turn
 from .peers import Peer
-from .retries import RENEWAL, next_renewal, on_beat
+from .retries import next_renewal, on_beat
 from .stalls import (
-    delay_of_wait,
-    delay_to_save_cpu,
-    extra_patience,
-    note_backlog,
-    note_lost_peer,
-    note_overload,
-    note_slow_handshakes,
-    overload_delay,
+    measure_lateness,
 )
-from .watching import choose_watched, is_only_listened_to, is_watched, ping_interval
+from .timing import HOUSEKEEPING, LATE, LONGEST_HANDSHAKE, RECONNECTING, RENEWAL, SHORTEST_PAUSE, SILENCE, SLOW_ANSWER
+from .watching import choose_watched, is_only_listened_to, is_watched
 from .write_lease import partners
 
 if TYPE_CHECKING:
     from .core import Core
 
-_PING_EVERY = 1.0
-_GREET_EVERY = 1.0
-_SLOW_HANDSHAKE = 60.0
-_MOST_SILENT_TIMEOUTS = 8
-_UNWATCHED_REDIAL = 30.0
-"""Seconds between two dials of an unreachable node that is not watched. That node dials this one when it returns."""
 _NEVER = float("inf")
-_LATE = 0.1
-"""An answer is late after this fraction of the node timeout."""
-_AGAIN = 0.01
-"""Minimum seconds between two checks of a peer, so that rounding cannot cause a busy loop."""
 
 
 def tend(core: Core) -> None:
     """Run the checks that are due."""
-    note_backlog(core, min(core.next_random_ping, core.agenda[0][0] if core.agenda else _NEVER))
-    note_slow_handshakes(core)
+    if core.now >= (due := deadline(core)):
+        measure_lateness(core, due)
     choose_watched(core)
     if core.now >= core.next_random_ping:
-        core.next_random_ping = (core.now // _PING_EVERY + 1) * _PING_EVERY
-        if (pinged := ping_random_peer(core)) is not None and not is_watched(core, pinged):
-            core.schedule_check(pinged, next_renewal(core))
+        core.next_random_ping = (core.now // HOUSEKEEPING + 1) * HOUSEKEEPING
+        if not core.relies_on_voters:
+            ping_random_peer(core)
     agenda = core.agenda
     while agenda and agenda[0][0] <= core.now:
         due, _, node = heappop(agenda)
@@ -100,20 +81,20 @@ def postpone_checks(core: Core) -> None:
 
 def deadline(core: Core) -> float:
     """When ``tend`` is next due."""
-    return min(core.next_random_ping, core.agenda[0][0] if core.agenda else _NEVER, next_turn(core))
+    return min(core.next_random_ping, core.agenda[0][0] if core.agenda else _NEVER, core.pacing.next_turn)
 
 
 def link_up(core: Core, peer: Peer) -> None:
     """Send the first PING or MEET on a new outbound link."""
-    note_dial_ended(core, peer)
     peer.links.mark_up()
-    core.schedule_check(peer, min(max(peer.links.check_at, core.now), core.now + core.settings.node_timeout / 2))
-    if peer.pings.is_meeting or (not core.pacing.waiting and may_gossip(core)):
+    take_turn(core)
+    core.schedule_check(peer, min(max(peer.links.check_at, core.now), core.now + core.settings.node_timeout * SILENCE))
+    if peer.pings.is_meeting or (has_news_for(core, peer) and may_gossip(core)):
         ping(core, peer)
     else:
         ping_without_gossip(core, peer)
     if core.view.nodes[peer.id].flags & HANDSHAKE:
-        core.schedule_check(peer, core.now + _GREET_EVERY)
+        core.schedule_check(peer, core.now + SLOW_ANSWER)
 
 
 def link_lost(core: Core, link: int) -> None:
@@ -122,20 +103,8 @@ def link_lost(core: Core, link: int) -> None:
     if peer is not None:
         # Failure detection counts from an unanswered ping; a ping that cannot be sent counts as one.
         peer.pings.expect_answer(core.now)
-        forget_proof(peer)
-        note_dial_ended(core, peer)
-        if peer.links.is_up:
-            note_lost_peer(core)
     core.lose(link)
-
-
-def link_works(core: Core, link: int) -> None:
-    """Keep a silent link for a while. A voter gives the peer itself no more time, because it may be frozen."""
-    if (peer := core.peers.get(core.links.get(link, ""))) is None:
-        return
-    peer.failed_probe, peer.link_kept_until = None, core.now + core.settings.node_timeout / 2
-    if not (core.view.votes(core.view.me) or core.view.nodes[peer.id].failing):
-        note_overload(core, (core.now - _unanswered_since(peer)) / 2)
+    take_turn(core)
 
 
 def _look(core: Core, peer: Peer) -> None:
@@ -145,7 +114,7 @@ def _look(core: Core, peer: Peer) -> None:
         if core.now >= _handshake_deadline(core, peer):
             core.remove_nodes([peer.id])
             return
-        if peer.links.is_up and core.now >= peer.pings.last_sent + _GREET_EVERY:
+        if peer.links.is_up and core.now >= peer.pings.last_sent + SLOW_ANSWER:
             ping(core, peer)
     elif peer.links.outbound is not None:
         _check_link(core, peer, timeout)
@@ -160,31 +129,24 @@ def _look(core: Core, peer: Peer) -> None:
         report_suspicion(core, node)
     moment = _next_look(core, core.view.nodes[peer.id], peer, timeout)
     if moment < _NEVER:
-        core.schedule_check(peer, max(moment, core.now + _AGAIN))
+        core.schedule_check(peer, max(moment, core.now + SHORTEST_PAUSE))
 
 
 def _handshake_deadline(core: Core, peer: Peer) -> float:
-    return peer.born + max(core.settings.handshake_timeout, _SLOW_HANDSHAKE * peer.links.is_accepted)
+    return peer.born + max(core.settings.handshake_timeout, LONGEST_HANDSHAKE * peer.links.is_accepted)
 
 
 def _redial_at(core: Core, peer: Peer) -> float:
-    """A peer that is away dials this node when it returns. So it is seldom dialled if it is not watched, or while the
-    cluster is overloaded."""
+    """A peer that is away dials this node when it returns. So it is seldom dialled if it is not watched."""
     links = peer.links
-    is_watching, has_no_links = is_watched(core, peer), core.is_large and links.inbound is None
-    if is_watching and not (core.is_large and is_only_listened_to(core, peer)):
-        pause = overload_delay(core) / 2 if has_no_links and links.redials else 0.0
-        return max(links.redial_at, links.dialled_at + pause)
-    if links.redials or (has_no_links and core.view.nodes[peer.id].flags & FAIL):
-        return max(links.redial_at, links.dialled_at) + _UNWATCHED_REDIAL
-    if has_no_links and not is_watching and is_paced(core, peer):  # Its host may have failed, as the voters will tell.
-        return links.redial_at + 2 * core.settings.node_timeout + overload_delay(core)
+    if links.redials and not is_watched(core, peer):
+        return max(links.redial_at, links.dialled_at + core.settings.node_timeout)
     return links.redial_at
 
 
 def _expects_lease_requests(core: Core, peer: Peer) -> bool:
     view = core.view
-    is_voter = core.watching.by_voters and view.myself in view.voter_list.ids
+    is_voter = core.relies_on_voters and view.myself in view.voter_list.ids
     return is_voter and bool(view.nodes[peer.id].slots or view.replicas_of(peer.id))
 
 
@@ -195,48 +157,30 @@ def _check_link(core: Core, peer: Peer, timeout: float) -> None:
             return
         if not peer.links.is_up:
             peer.pings.expect_answer(core.now)
-        elif core.now >= _gossip_due(core, peer, timeout) and has_news_for(core, peer) and may_gossip(core):
+        elif core.now >= peer.pings.last_gossip + timeout * SILENCE and has_news_for(core, peer) and may_gossip(core):
             ping(core, peer)
         else:
             ping_without_gossip(core, peer)
     elif peer.links.outbound is not None and core.now >= _link_stale_at(core, peer, timeout):
-        _replace_link(core, peer, peer.links.outbound)
-    elif peer.links.is_up and core.now >= peer.pings.last_sent + timeout / 2 + extra_patience(core, peer):
-        ping_without_gossip(core, peer)  # the link is young or carries other answers, so the ping may have been lost
-
-
-def _gossip_due(core: Core, peer: Peer, timeout: float) -> float:
-    """While CPU time is short, only the gossip on which a failover depends keeps its pace."""
-    voters = core.view.voter_list.ids
-    is_urgent = core.watch.alerted or (peer.id in voters and core.view.myself in voters)
-    return peer.pings.last_gossip + timeout / 2 + (0.0 if is_urgent else delay_to_save_cpu(core))
-
-
-def _replace_link(core: Core, peer: Peer, link: int) -> None:
-    is_young = core.now < _unanswered_since(peer) + _MOST_SILENT_TIMEOUTS * core.settings.node_timeout
-    if core.is_large and peer.links.is_up and is_young and peer.failed_probe != link:
-        peer.failed_probe, peer.link_kept_until = link, core.now + _AGAIN
-        core.out.append(ProbeLink(link))
-    else:
-        core.cut(link)
+        core.cut(peer.links.outbound)
         peer.links.allow_redial(core.now)
+    elif peer.links.is_up and core.now >= peer.pings.last_sent + timeout * SILENCE + core.lateness:
+        ping_without_gossip(core, peer)  # the link is young or carries other answers, so the ping may have been lost
 
 
 def _ping_due(core: Core, peer: Peer, timeout: float) -> float:
     """When the next ping is due. A lease partner must answer directly; gossip about it does not count."""
-    if not is_watched(core, peer):
+    if peer.links.is_up and not is_watched(core, peer):
         return _NEVER
-    due = peer.pings.pong_received + timeout / 2
+    due = peer.pings.pong_received + timeout * SILENCE
     if is_only_listened_to(core, peer) and not core.view.nodes[peer.id].flags & FAILING:
-        due = max(peer.pings.pong_received, peer.arrivals.last) + ping_interval(core, peer) + timeout * _LATE
-        due += min(extra_patience(core, peer), timeout)
-    elif core.watching.by_voters:
-        is_failing = core.view.nodes[peer.id].flags & FAILING
-        due = on_beat(core, due if is_failing else peer.pings.pong_received + ping_interval(core, peer))
+        due = max(peer.pings.pong_received, peer.arrivals.last) + timeout * (SILENCE + LATE)
+    elif core.relies_on_voters:
+        due = on_beat(core, due)
     if _expects_lease_requests(core, peer):
-        due = min(due, peer.arrivals.last + timeout * (RENEWAL + _LATE))
+        due = min(due, peer.arrivals.last + timeout * (RENEWAL + LATE))
     if peer.id in core.view.voter_list.ids and core.needs_lease:
-        return min(due, peer.arrivals.last_on_outbound + timeout * (RENEWAL + _LATE))
+        return min(due, peer.arrivals.last_on_outbound + timeout * (RENEWAL + LATE))
     return min(due, peer.pings.acked + timeout * RENEWAL) if peer.id in partners(core) else due
 
 
@@ -245,27 +189,22 @@ def _unanswered_since(peer: Peer) -> float:
 
 
 def _suspect_at(core: Core, peer: Peer, timeout: float) -> float:
-    if not (peer.links.is_up or peer.links.redials) and is_paced(core, peer):
-        return _NEVER  # No dial has failed yet.
-    if core.is_large and peer.links.is_accepted and not (peer.arrivals.last or core.view.nodes[peer.id].slots):
-        return peer.born + _SLOW_HANDSHAKE
-    return _silent_since(core, peer, timeout) + timeout + extra_patience(core, peer)
+    return _silent_since(core, peer, timeout) + timeout + core.lateness
 
 
 def _silent_since(core: Core, peer: Peer, timeout: float) -> float:
     if _expects_lease_requests(core, peer) and peer.links.outbound is not None:
         heard = max(peer.arrivals.last + core.settings.watch_interval / 2, peer.hints.received, peer.excused_until)
-        return max(heard, peer.pings.unanswered_since - timeout * (RENEWAL + _LATE))
+        return max(heard, peer.pings.unanswered_since - timeout * (RENEWAL + LATE))
     return max(_unanswered_since(peer), peer.arrivals.last)
 
 
 def _link_stale_at(core: Core, peer: Peer, timeout: float) -> float:
     if not peer.links.is_up:
-        since = peer.links.dialled_at
-        return since + max(timeout + delay_of_wait(core, since), _SLOW_HANDSHAKE * peer.links.is_accepted)
-    life = 0.7 * timeout * 2.0 ** min(max(peer.links.silent_links - 1, 0), 3)
-    silent_until = _unanswered_since(peer) + timeout / 2 + extra_patience(core, peer)
-    return max(peer.links.dialled_at + life, silent_until, peer.link_kept_until)
+        return peer.links.dialled_at + timeout + core.lateness
+    return (
+        max(peer.links.dialled_at + timeout * RECONNECTING, _unanswered_since(peer) + timeout * SILENCE) + core.lateness
+    )
 
 
 def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:
@@ -274,15 +213,15 @@ def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:
     if node.flags & HANDSHAKE:
         moments.append(_handshake_deadline(core, peer))
         if peer.links.is_up:
-            moments.append(peer.pings.last_sent + _GREET_EVERY)
+            moments.append(peer.pings.last_sent + SLOW_ANSWER)
     elif peer.links.outbound is not None:
         if not peer.pings.unanswered_since:
             moments.append(_ping_due(core, peer, timeout))
         else:
             moments.append(_link_stale_at(core, peer, timeout))
             if peer.links.is_up:
-                moments.append(peer.pings.last_sent + timeout / 2 + extra_patience(core, peer))
-            if core.watching.by_voters:
+                moments.append(peer.pings.last_sent + timeout * SILENCE + core.lateness)
+            if core.relies_on_voters:
                 moments.append(next_renewal(core))
             elif peer.id in partners(core) or (peer.id in core.view.voter_list.ids and core.needs_lease):
                 # The pong will make the next ping due earlier than that.

@@ -57,7 +57,7 @@ from shardkv.errors import ReplyError
 from shardkv.resp.replies import Reply
 
 from .administration import known, perform
-from .admission import admit_link, admit_message
+from .admission import admit_link, admit_message, forget_proof
 from .bus.messages import COUNTER_NAMES, Header, Pong
 from .busy import receive_hint
 from .clones import admit_process
@@ -66,6 +66,7 @@ from .core import Core
 from .discovery import ask, greet, lose, search
 from .effects import Answer, Effect, Follow, Persist, Route
 from .events import (
+    Dropped,
     Emptied,
     Event,
     Hinted,
@@ -74,7 +75,6 @@ from .events import (
     LinkAccepted,
     LinkLost,
     LinkUp,
-    LinkWorks,
     Ordered,
     Progress,
     Received,
@@ -87,7 +87,7 @@ from .events import (
 from .failover.manual_failover import confirm_pause, time_out
 from .failover.position import Position
 from .failure_detection import is_lost_alone, reports
-from .links import deadline, link_lost, link_up, link_works, postpone_checks, tend
+from .links import deadline, link_lost, link_up, postpone_checks, tend
 from .message_handling import handle_message
 from .migration.handover import inherit_offers, stage_of, tend_offers
 from .migration.losses import follow_successor, keep
@@ -96,20 +96,21 @@ from .migration.slot_state import SlotState
 from .migration.strays import tend_strays
 from .migration.succession import receive_slot_state, slot_state_of_shard, tend_succession
 from .nodes import NOFAILOVER, PFAIL, NodeId
-from .pacing import note_accepted
 from .peers import Liveness
 from .phases import Standing
+from .publishing import count_dropped
 from .quorum.durability import is_member, is_standby, receive_stored
-from .quorum.leading import admits, leads, renew_with_new_timeout
+from .quorum.leading import admits, ask_anew, leads
 from .replica_migration import adopt
 from .replica_reads import ask_offset, lag_deadline, readable_until
-from .routine import can_wait, is_at_rest, is_routine
+from .routine import is_at_rest, is_routine
 from .serving import advance
 from .settings import Settings
 from .slot_claims import announce
-from .stalls import delay_of_wait, discount_stall, is_short_of_cpu
+from .stalls import discount_stall
+from .timing import RECHECK, SLOWEST_PROGRESS
 from .view import ClusterView
-from .voters.changes import change_voters
+from .voters.changes import change_voters, switch_acceptors
 from .voters.leases import renew_lease_now
 from .write_lease import accepts_requests_until
 
@@ -117,10 +118,6 @@ if TYPE_CHECKING:
     from random import Random
 
 
-_RELAXED_TIMEOUT = 2.0
-"""The shortest node timeout, in seconds, at which ``Progress`` may come late."""
-_LATE_TICK = 0.1
-"""For this many seconds, routine events leave the steps that are due to the next ``Tick``."""
 _UNSTORED = attrgetter("state", "doubted", "overdue", "strays")
 """The parts of a view that can change its routes without changing nodes.conf."""
 
@@ -168,7 +165,7 @@ class ClusterMachine:
             due = min(due, core.change.due)
         due = min(due, core.doubts.due, core.comparison.due, core.replies.due, core.election.due)
         if core.view.me.is_replica:
-            due = min(due, core.watch.due, lag_deadline(core))
+            due = min(due, core.primary_watch.due, lag_deadline(core))
         return due if core.manual.until is None else min(due, core.manual.until)
 
     @property
@@ -241,25 +238,22 @@ class ClusterMachine:
     @property
     def steady(self) -> bool:
         """Whether ``Progress`` may come two seconds late. No guarantee may depend on it, and no failover may be
-        imminent, unless that failover is itself waiting for CPU time. A handover of slots always needs prompt reports,
-        because it waits for the replicas."""
+        imminent."""
         core, settings = self._core, self._core.settings
-        if settings.replica_max_lag or settings.node_timeout < _RELAXED_TIMEOUT:
+        if settings.replica_max_lag or settings.node_timeout < SLOWEST_PROGRESS:
             return False
-        if self.is_short_of_cpu and not (core.view.offers or core.succession.taking):
-            return True
         if not self.is_at_rest:
             return False
         if core.view.me.is_replica:
-            return not (core.watch.alerted or core.losses.successor) and is_member(core) and not self._lags()
+            return not (core.primary_watch.alerted or core.losses.successor) and is_member(core) and not self._lags()
         return not core.losses.successor and not any(
             state.late or state.copy not in (core.leadership.recorded or ()) for state in core.data.copies
         )
 
     @property
-    def is_short_of_cpu(self) -> bool:
-        """Whether this node should leave the CPU time of its host to the voters (``stalls.py``)."""
-        return is_short_of_cpu(self._core)
+    def lateness(self) -> float:
+        """By how many seconds this node's timers have recently been late (``stalls.py``)."""
+        return self._core.lateness
 
     def _lags(self) -> bool:
         return self.offset_of(self.view.me.primary or "") > self._core.data.offset
@@ -324,19 +318,22 @@ class ClusterMachine:
         elif isinstance(event, Tick):
             tend(core)
             search(core)
+            switch_acceptors(core)
         elif isinstance(event, LinkAccepted):
             if event.link in core.links:
-                note_accepted(core, core.peers[core.links[event.link]])
+                core.peers[core.links[event.link]].links.mark_accepted()
         elif isinstance(event, LinkUp):
             if event.link not in core.links:
                 greet(core, event.link)
             elif admit_link(core, peer := core.peers[core.links[event.link]], event):
                 link_up(core, peer)
         elif isinstance(event, LinkLost):
+            if event.link in core.links:
+                forget_proof(core.peers[core.links[event.link]])
             link_lost(core, event.link)
             lose(core, event.link)
-        elif isinstance(event, LinkWorks):
-            link_works(core, event.link)
+        elif isinstance(event, Dropped):
+            count_dropped(core, event.count)
         elif isinstance(event, Resolved):
             ask(core, event.places)
         elif isinstance(event, Ordered):
@@ -357,11 +354,10 @@ class ClusterMachine:
             keep(core, event.slots)
         elif isinstance(event, Reconfigured):
             self._reconfigure(event.settings)
-        if type(event) is Received and self.is_at_rest and core.watching.by_voters and core.view.me.slots:
+        if type(event) is Received and self.is_at_rest and core.relies_on_voters and core.view.me.slots:
             postpone_checks(core)  # Each request for the lease has a check, in case it is not answered.
-        is_on_time = core.now < max(self._deadline, self._advanced_at) + _LATE_TICK and core.now > core.stalled_until
-        is_calm = is_on_time and (self.is_at_rest or can_wait(core, event))
-        if is_calm and core.view is before and is_routine(core, event, reported):
+        is_on_time = core.now < max(self._deadline, self._advanced_at) + RECHECK and core.now > core.stalled_until
+        if is_on_time and self.is_at_rest and core.view is before and is_routine(core, event, reported):
             self._deadline = self._next_deadline()
             effects, core.out = core.out, []
             return effects
@@ -392,7 +388,7 @@ class ClusterMachine:
             announce(core)
         if before.node_timeout != settings.node_timeout:  # The next renewals and pings were timed by the old one.
             renew_lease_now(core)
-            renew_with_new_timeout(core)
+            ask_anew(core)
             for peer in core.peers.values():
                 core.schedule_check(peer, core.now)
         core.health.assess_at(core.now)
@@ -433,7 +429,7 @@ class ClusterMachine:
         first: list[Effect] = []
         if starting or view.differs_durably(before):
             awaited, reported = starting or view.promises_beyond(before), view.in_sync != before.in_sync
-            first = [Persist(view, awaited, view.opens_beyond(before), reported), Route(view)]
+            first = [Persist(view, awaited, view.opens_beyond(before), reported, view.is_acceptor), Route(view)]
         elif _UNSTORED(view) != _UNSTORED(before):
             first = [Route(view)]
         if starting and view.me.primary is not None:
@@ -501,10 +497,6 @@ class ClusterMachine:
         peer = self._core.peers.get(node)
         return float("inf") if peer is None else self._core.now - peer.arrivals.last
 
-    def extra_time_after(self, waited: float) -> float:
-        """Return how many more seconds than usual a wait may last that has taken so many already (``stalls.py``)."""
-        return delay_of_wait(self._core, self._core.now - waited)
-
     def takes_hints(self, node: NodeId) -> bool:
         """Whether another node's release knows busy hints."""
         peer = self._core.peers.get(node)
@@ -532,6 +524,11 @@ class ClusterMachine:
     def messages_sent(self) -> dict[str, int]:
         """How many messages of each kind were sent, by the names of CLUSTER INFO."""
         return {name: self._core.sent[kind] for kind, name in COUNTER_NAMES.items()}
+
+    @property
+    def dropped_messages(self) -> int:
+        """How often a published message was not sent to a node."""
+        return self._core.dropped_messages
 
     def messages_received(self) -> dict[str, int]:
         """How many messages of each kind came in."""

@@ -63,13 +63,12 @@ from .migration.succession import learn_moves
 from .migration.taking import receive_withdrawal
 from .nodes import FAILING, HANDSHAKE, MASTER, NOADDR, NOFAILOVER, SLAVE, Node
 from .peers import Peer
-from .publishing import confirm_receipt, receive_publish, receive_publish_part
+from .publishing import confirm_receipt, receive_publish, receive_publish_part, send_waiting
 from .quorum.durability import receive_sync_request
 from .quorum.leading import receive_sync_ack, repeat_sync_request
 from .replica_reads import receive_offset_reply, receive_offset_request
-from .retries import RENEWAL
 from .slot_claims import learn_current_epoch, receive_slot_claims, receive_update, settle_collision
-from .stalls import note_overload
+from .timing import SLOW_ANSWER
 from .voters.ballots import open_vote
 from .voters.changes import adopt_list, receive_voters_ack, receive_voters_request
 from .voters.leases import receive_lease_grant, receive_lease_request, repeat_lease_request
@@ -78,9 +77,6 @@ from .write_lease import distrusts
 
 if TYPE_CHECKING:
     from .core import Core
-
-_NUDGE_EVERY = 1.0
-"""A failing node is pinged as soon as it is heard from, at most once in this many seconds."""
 
 
 def handle_message(core: Core, event: Received) -> None:
@@ -98,7 +94,7 @@ def handle_message(core: Core, event: Received) -> None:
         return
     core.received[type(message)] += 1
     if type(message) is PublishBatch:
-        core.received[Publish] += len(message.messages)
+        core.received[PublishShard if message.sharded else Publish] += len(message.messages)
     if isinstance(message, Duplicate):
         receive_duplicate(core, message)
         return
@@ -169,7 +165,7 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
         peer.arrivals.last_on_outbound = core.now
         needs_pong = core.view.nodes[peer.id].flags & FAILING or core.now < peer.links.watched_until
         # Only a pong's header is applied to the view, so another answer replaces it only if it says nothing new.
-        if core.watching.by_voters and not needs_pong and says_the_same(header, peer.arrivals.known_header):
+        if core.relies_on_voters and not needs_pong and says_the_same(header, peer.arrivals.known_header):
             peer.pings.postpone(core.now)
     peer.announced.summary = header.summary
     if peer.id in core.view.voter_list.ids:
@@ -189,7 +185,7 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
             receive_resignation(core, peer)
     elif header.mflags & RESIGNING and header.primary is not None:
         receive_leave(core, peer)
-    if link < 0 and (peer.links.inbound != link or (core.is_large and peer.links.outbound is None)):
+    if link < 0 and peer.links.inbound != link:
         core.add_inbound(peer, link)
     learn_current_epoch(core, header)
     peer.announced.is_before_0_9 = header.version < LEADERS_VERSION
@@ -226,12 +222,12 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
         if (
             peer.links.is_up
             and core.view.nodes[peer.id].flags & FAILING
-            and core.now >= peer.pings.last_sent + _NUDGE_EVERY
+            and core.now >= peer.pings.last_sent + SLOW_ANSWER
         ):
             ping(core, peer)
     elif isinstance(message, Pong) and link > 0:
         _answered(core, peer, message)
-        if core.watching.by_voters:
+        if core.relies_on_voters:
             update_from_pong(core, peer, header)
     if header is not peer.arrivals.known_header or core.view.token is not peer.arrivals.known_in:
         _learn(core, peer, header, link)
@@ -247,9 +243,6 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
 
 
 def _answered(core: Core, peer: Peer, pong: Pong) -> None:
-    voters, asked_at = core.view.voter_list.ids, peer.pings.unanswered_since
-    if peer.id in voters and core.view.myself not in voters and asked_at > peer.links.dialled_at:
-        note_overload(core, core.now - peer.pings.last_sent - core.settings.node_timeout * RENEWAL)
     peer.pings.record_pong(pong, core.now)
     peer.links.reset_backoff()
     if peer.id == core.view.me.primary:
@@ -260,6 +253,7 @@ def _answered(core: Core, peer: Peer, pong: Pong) -> None:
         repeat_lease_request(core, peer)
         repeat_sync_request(core, peer)
         core.repeat_follow(peer.id)
+        send_waiting(core, peer)
     if core.view.nodes[peer.id].flags & FAILING:
         trust(core, peer)
 

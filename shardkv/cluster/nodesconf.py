@@ -6,7 +6,7 @@ of shardkv's own follow if they are not empty:
 - ``straySlots 0-99,200``, ``takenSlots ID:5,7-9;ID:20`` and ``uncertainSlots:5,7-9 1``
 - ``offers number/ID/SHARD/5,7-9;number...`` (before 0.8.0 ``offeredSlots``, like ``takenSlots``)
 - ``inSync SHARD:term,LEADER,term,LEADER,number/NODE=copy_id/NODE=copy_id;SHARD...``
-- ``voters epoch,step/ID/ID``, ``leaseHolders SHARD:epoch,ID;SHARD...`` and ``longestLeaseMs N``
+- ``voters epoch,step/ID/ID``, ``acceptors N``, ``leaseHolders SHARD:epoch,ID;SHARD...`` and ``longestLeaseMs N``
 - ``leader:SHARD:ID epoch`` and ``openVote:SHARD epoch``, once for each shard
 - ``newborn 1``
 
@@ -58,6 +58,7 @@ _LONGEST_LEASE = "longestLeaseMs"
 _NEWBORN = "newborn"
 _IN_SYNC = "inSync"
 _VOTERS = "voters"
+_ACCEPTORS = "acceptors"
 _HOLDERS = "leaseHolders"
 _UNCERTAIN = "uncertainSlots:"
 _LEADER = "leader"
@@ -94,6 +95,7 @@ def dump(view: ClusterView, liveness: Mapping[NodeId, Liveness] | None = None) -
         )
     if view.voter_list.ids:
         extra_vars += f" {_VOTERS} {view.voter_list.epoch},{view.voter_list.step}/{'/'.join(view.voter_list.ids)}"
+    extra_vars += f" {_ACCEPTORS} {view.voter_list.acceptors}" if view.voter_list.acceptors else ""
     if view.holders:
         holders = (f"{shard}:{holder.epoch},{holder.node}" for shard, holder in view.holders.items())
         extra_vars += f" {_HOLDERS} {';'.join(holders)}"
@@ -247,7 +249,7 @@ class _Reader:
         if "currentEpoch" not in self.epochs or "lastVoteEpoch" not in self.epochs:
             raise ValueError("vars lack currentEpoch or lastVoteEpoch")
         if voters:
-            self.voter_list = _voter_list(voters, self.epochs["currentEpoch"])
+            self.voter_list = _voter_list(voters, self.epochs.get(_ACCEPTORS, 0), self.epochs["currentEpoch"])
 
     def view(self) -> ClusterView:
         """The view built from all lines."""
@@ -357,11 +359,11 @@ def _noted(text: str) -> tuple[str, InSync]:
     return shard, InSync(_number(term), leader, copies, (_number(since), then, _number(number)))
 
 
-def _voter_list(text: str, current_epoch: int) -> VoterList:
+def _voter_list(text: str, acceptors: int, current_epoch: int) -> VoterList:
     """The list in ``epoch,step/ID/ID``."""
     version, *ids = text.split("/")
     epoch, _, step = version.partition(",")
-    voters = VoterList(_number(epoch), _number(step), tuple(ids))
+    voters = VoterList(_number(epoch), _number(step), tuple(ids), acceptors)
     if not valid_voters(voters, current_epoch):
         raise ValueError(f"invalid list of voters: {text:.200}")
     return voters

@@ -206,9 +206,10 @@ class SendPublish:
 
 @dataclass(frozen=True, slots=True)
 class SendPublishBatch:
-    """Carry the channels and payloads of several PUBLISH commands to every node. They must fit into one frame."""
+    """Carry the channels and payloads of several PUBLISH or SPUBLISH commands. They must fit into one frame."""
 
     messages: tuple[tuple[bytes, bytes], ...]
+    sharded: bool = False
 
 
 AdminCommand: TypeAlias = (

@@ -16,6 +16,7 @@ from .nodes import Node, NodeId
 if TYPE_CHECKING:
     from .bus.messages import GossipEntry, Header, Pong
     from .failover.position import Position
+    from .orders import SendPublishBatch
 
 
 @dataclass(slots=True)
@@ -48,8 +49,6 @@ class Links:
     """Until this time the peer is watched for a passing reason (``watching.py``)."""
     is_accepted: bool = False
     """The peer's host has accepted the outbound link, whose handshake may still be running."""
-    silent_links: int = 0
-    """How many connected links were closed since the peer last answered, for the backoff."""
     check_at: float = 0.0
     """When ``links.tend`` next checks the peer."""
 
@@ -67,7 +66,7 @@ class Links:
 
     def reset_backoff(self) -> None:
         """Forget the failed connects, because the peer has answered."""
-        self.redials = self.silent_links = 0
+        self.redials = 0
 
 
 @dataclass(slots=True)
@@ -211,8 +210,11 @@ class Processes:
 
 @dataclass(slots=True)
 class Published:
-    """The state of the pub/sub messages that a peer sends. ``publishing.py`` receives them."""
+    """The state of the pub/sub messages to and from a peer. Its rules are in ``publishing.py``."""
 
+    waiting: list[SendPublishBatch] = field(default_factory=list)
+    """The messages that wait for a link to the peer."""
+    waiting_bytes: int = 0
     parts: list[bytes] = field(default_factory=list)
     """The fragments of a large message that have arrived."""
     gathered: int = 0
@@ -239,16 +241,6 @@ class Peer:
     published: Published = field(default_factory=Published)
     excused_until: float = 0.0
     """The peer's silence counts from this time at the earliest, because this node has stood still (``stalls.py``)."""
-    round_trip: float = float("inf")
-    """The shortest time in which the peer's host has accepted a connection (``pacing.py``)."""
-    failed_probe: int | None = None
-    """The link whose last probe has had no answer (``links.py``)."""
-    link_kept_until: float = 0.0
-    """Until this time a silent link is kept because of a probe (``links.py``)."""
-    last_request: tuple[object, float] = (None, 0.0)
-    """What the last ``SyncRequest`` to the peer was about, and when it was sent (``retries.py``)."""
-    answered_request: float = 0.0
-    """When the latest ``SyncRequest`` that the peer has answered was sent (``quorum/leading.py``)."""
     proven_until: float = 0.0
     """Until this time, a link that uses the peer's ID must have proven the password (``admission.py``)."""
     orphaned_at: float = 0.0

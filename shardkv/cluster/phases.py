@@ -15,7 +15,7 @@ class Phase(Enum):
     IDLE = "idle"  #: a primary without slots
     COMPARING = "comparing"  #: a primary whose data may be older than another copy's
     AWAITING_LEASE = "awaiting-lease"  #: most voters do not back it yet, or any more
-    AWAITING_LEADERSHIP = "awaiting-leadership"  #: most nodes have not recorded its in-sync set
+    AWAITING_LEADERSHIP = "awaiting-leadership"  #: most acceptors have not recorded its in-sync set
     SERVING = "serving"
     RESIGNING = "resigning"  #: its writes wait while a replica takes over
     STOPPING = "stopping"

@@ -14,9 +14,6 @@ from typing import NamedTuple
 from .nodes import NodeId
 from .view import ClusterView
 
-LEASE_MAX = 3600.0
-"""The longest lease that a node grants, in seconds. It is above any sensible node timeout."""
-
 
 class Promise(NamedTuple):
     """A promise to one node. ``epoch`` is that of the node's election."""

@@ -1,73 +1,102 @@
 """Forwards PUBLISH and SPUBLISH to the subscribers of other nodes.
 
-A message larger than a bus frame is sent as fragments of the concatenated channel and payload, each with its offset.
-Links preserve order, so a fragment that does not continue the sender's previous one is dropped: its beginning was lost
-with an earlier link.
+Messages wait for a link that is being opened. They are dropped and counted if too many wait, or if the peer is
+suspected meanwhile. On an open link, the bus lets all other kinds of messages go first. So a large message is sent as
+fragments of the concatenated channel and payload, each with its offset. A fragment that does not continue the sender's
+previous one is dropped, because its beginning was lost with an earlier link.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from .bus.messages import Publish, PublishBatch, PublishPart, PublishShard, Receipt
+from .bus.messages import Publish, PublishBatch, Published, PublishPart, PublishShard, Receipt
 from .effects import Deliver, DeliverBatch
+from .nodes import FAILING, HANDSHAKE
 from .orders import SendPublish, SendPublishBatch
 from .peers import Peer
+from .timing import HINT_INTERVAL
 
 if TYPE_CHECKING:
     from .core import Core
 
-PART: Final = 512 * 1024
-"""Bytes of channel and payload per message: half the frame limit, which leaves room for the header."""
-
+PART: Final = 128 * 1024
+"""Bytes of channel and payload per message. A ping may have to wait for one such message."""
 LARGEST: Final = 1024 * 1024 * 1024
 """The size limit of a reassembled message: twice the default limit for a client's string."""
+MOST_WAITING: Final = 16 * 1024 * 1024
+"""When this many bytes wait for a link, further messages are dropped."""
+_BYTES_PER_ENTRY: Final = 200
 
 
 def send_publish(core: Core, order: SendPublish) -> None:
     """Carry a message to every node, or to those of this shard."""
-    shard = core.view.me.primary or core.view.myself
-    for message in _messages(core, order):
-        if not order.sharded:
-            core.broadcast(message)
-            continue
-        for node in core.view.nodes.values():
-            peer = core.peers.get(node.id)
-            if (
-                peer is not None
-                and peer.links.outbound is not None
-                and peer.links.is_up
-                and shard in (node.id, node.primary)
-            ):
-                core.send(peer.links.outbound, message)
+    send_batch(core, SendPublishBatch(((order.channel, order.payload),), order.sharded))
 
 
 def send_batch(core: Core, order: SendPublishBatch) -> None:
-    """Carry several messages to every node."""
-    batch = PublishBatch(core.header, order.messages)
-    for peer in core.peers.values():
-        if peer.announced.is_since_0_8:
-            core.send_to(peer.id, batch)
-        elif peer.links.is_up:
-            for channel, payload in order.messages:
-                core.send_to(peer.id, Publish(batch.header, channel, payload))
+    """Carry several messages in the same way."""
+    view, messages = core.view, _messages(core, order)
+    for node in view.shard_mates if order.sharded else view.nodes.values():
+        peer = core.peers.get(node.id)
+        if peer is None or node.flags & HANDSHAKE:
+            continue
+        core.watch_peer(peer)  # Pings find a dead link sooner than the kernel does.
+        if peer.links.is_up and peer.arrivals.answered_on == peer.links.outbound:
+            _send(core, peer, order, messages)
+        elif node.flags & FAILING or peer.published.waiting_bytes >= MOST_WAITING:
+            count_dropped(core, len(order.messages))
+        else:
+            peer.published.waiting.append(order)
+            peer.published.waiting_bytes += sum(
+                len(one) + len(other) + _BYTES_PER_ENTRY for one, other in order.messages
+            )
 
 
-def _messages(core: Core, order: SendPublish) -> list[Publish | PublishShard | PublishPart]:
-    size = len(order.channel) + len(order.payload)
-    if size <= PART:
-        kind = PublishShard if order.sharded else Publish
-        return [kind(core.header, order.channel, order.payload)]
-    whole = order.channel + order.payload
+def send_waiting(core: Core, peer: Peer) -> None:
+    """A peer has answered on a new link, so send it the messages that have waited."""
+    for order in _take_waiting(peer):
+        _send(core, peer, order, _messages(core, order))
+
+
+def drop_waiting(core: Core, peer: Peer) -> None:
+    """Give up the messages that wait for a peer."""
+    count_dropped(core, sum(len(order.messages) for order in _take_waiting(peer)))
+
+
+def count_dropped(core: Core, count: int) -> None:
+    """Count messages that a peer will not get."""
+    core.dropped_messages += count
+
+
+def _take_waiting(peer: Peer) -> list[SendPublishBatch]:
+    waiting, peer.published.waiting, peer.published.waiting_bytes = peer.published.waiting, [], 0
+    return waiting
+
+
+def _send(core: Core, peer: Peer, order: SendPublishBatch, messages: list[Published]) -> None:
+    assert peer.links.outbound is not None
+    if len(order.messages) > 1 and peer.announced.is_before_0_9:
+        messages = [(PublishShard if order.sharded else Publish)(core.header, *each) for each in order.messages]
+    for message in messages:
+        core.send(peer.links.outbound, message)
+
+
+def _messages(core: Core, order: SendPublishBatch) -> list[Published]:
+    if len(order.messages) != 1:
+        return [PublishBatch(core.header, order.messages, order.sharded)]
+    [(channel, payload)] = order.messages
+    if (size := len(channel) + len(payload)) <= PART:
+        return [(PublishShard if order.sharded else Publish)(core.header, channel, payload)]
+    header, whole = core.header, channel + payload
     return [
-        PublishPart(core.header, whole[at : at + PART], at, size, len(order.channel), order.sharded)
-        for at in range(0, size, PART)
+        PublishPart(header, whole[at : at + PART], at, size, len(channel), order.sharded) for at in range(0, size, PART)
     ]
 
 
 def confirm_receipt(core: Core, peer: Peer, link: int) -> None:
-    """Show a sender of messages that its link works. It would otherwise close a link whose pings wait behind them."""
-    if core.now >= peer.published.receipt_sent + core.settings.node_timeout / 8:
+    """Show a sender of messages that its link works. Before 0.9.0, its pings wait behind all of them."""
+    if core.now >= peer.published.receipt_sent + core.settings.node_timeout * HINT_INTERVAL:
         peer.published.receipt_sent = core.now
         core.send(link, Receipt(core.header))
 
@@ -75,7 +104,7 @@ def confirm_receipt(core: Core, peer: Peer, link: int) -> None:
 def receive_publish(core: Core, message: Publish | PublishShard | PublishBatch) -> None:
     """Deliver what was published on another node."""
     if isinstance(message, PublishBatch):
-        core.out.append(DeliverBatch(message.messages))
+        core.out.append(DeliverBatch(message.messages, message.sharded))
     else:
         core.out.append(Deliver(message.channel, message.payload, isinstance(message, PublishShard)))
 

@@ -2,7 +2,7 @@
 
 Each replica evaluates Redis's rule once a second, and migrates if all of these hold:
 
-- A primary with slots once had replicas, and has had no working one for ``_ORPHANED_SECONDS``.
+- A primary with slots once had replicas, and has had no working one for ``ORPHANED``.
 - No primary has more working replicas than ours, which has at least two and keeps ``cluster-migration-barrier`` without
   us.
 - Our id is the smallest among the replicas of primaries with that many.
@@ -16,19 +16,17 @@ from typing import TYPE_CHECKING
 
 from .nodes import FAIL, FAILING, HANDSHAKE, MIGRATE_TO, Node, NodeId
 from .quorum.durability import is_standby
+from .timing import HOUSEKEEPING, ORPHANED
 
 if TYPE_CHECKING:
     from .core import Core
-
-_EVERY = 1.0
-_ORPHANED_SECONDS = 5.0
 
 
 def adopt(core: Core) -> None:
     """Migrate to an orphaned primary if the rule selects this replica."""
     if core.now < core.adopt_due:
         return
-    core.adopt_due = core.now + _EVERY
+    core.adopt_due = core.now + HOUSEKEEPING
     view = core.view
     me = view.me
     if me.primary is None or not core.settings.allow_replica_migration or core.manual.until is not None:
@@ -73,7 +71,7 @@ def _longest_orphaned(core: Core, working: dict[NodeId, list[NodeId]]) -> NodeId
             peer.orphaned_at = 0.0
         elif not peer.orphaned_at:
             peer.orphaned_at = core.now
-        elif core.now >= peer.orphaned_at + _ORPHANED_SECONDS and (found is None or peer.orphaned_at < found[0]):
+        elif core.now >= peer.orphaned_at + ORPHANED and (found is None or peer.orphaned_at < found[0]):
             found = (peer.orphaned_at, primary)
     return found[1] if found is not None else None
 

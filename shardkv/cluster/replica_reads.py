@@ -10,15 +10,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from .bus.messages import OffsetReply, OffsetRequest
+from .timing import RENEWAL, SHORTEST_PAUSE
 from .write_lease import leased_until
 
 if TYPE_CHECKING:
     from .core import Core
     from .peers import Peer
 
-_PACE = 0.25
-"""The polling interval, as a fraction of the allowed lag."""
-_OFTEN = 0.02
 _NEVER = float("inf")
 
 
@@ -27,7 +25,7 @@ def ask_offset(core: Core) -> None:
     lag, limit = core.replica_lag, core.settings.replica_max_lag
     if not limit or core.now < lag.ask_at:
         return
-    lag.ask_again_at(core.now + max(limit * _PACE, _OFTEN))
+    lag.ask_again_at(core.now + max(limit * RENEWAL, SHORTEST_PAUSE))
     peer = core.peers.get(core.view.me.primary or "")
     if peer is not None and peer.links.outbound is not None and peer.links.is_up:
         core.send(peer.links.outbound, OffsetRequest(core.header, core.now))

@@ -3,7 +3,7 @@
 After an event, the machine normally asks each of its rules whether it has a step to take. On a node at rest the rules
 wait only for their deadlines, for a change of the view, and for trouble with replication. So they need not be asked
 after a ping, a published message, a repeated FAIL, a greater offset, or a renewal of a lease that the engine need not
-hear of, unless the view changes. While CPU time is short, such requests of other shards are routine for every node.
+hear of, nor when a link opens or closes, unless the view changes.
 """
 
 from __future__ import annotations
@@ -24,24 +24,37 @@ from .bus.messages import (
     Pong,
     Publish,
     PublishBatch,
+    PublishPart,
     PublishShard,
     Receipt,
     SyncAck,
     SyncRequest,
 )
-from .events import Event, LinkLost, Ordered, Progress, Received
+from .events import Event, LinkAccepted, LinkLost, LinkUp, Ordered, Progress, Received
 from .nodes import FAILING
 from .orders import SendPublish, SendPublishBatch
 from .phases import Phase
 from .quorum.lease import is_up_to_date
-from .retries import RENEWAL
-from .stalls import is_short_of_cpu
+from .timing import RENEWAL
 
 if TYPE_CHECKING:
     from .core import Core
 
 _MESSAGES = frozenset(
-    {Ping, Pong, Alert, Fail, Publish, PublishShard, PublishBatch, Receipt, LeaseRequest, LeaseGrant, SyncRequest}
+    {
+        Ping,
+        Pong,
+        Alert,
+        Fail,
+        Publish,
+        PublishShard,
+        PublishBatch,
+        PublishPart,
+        Receipt,
+        LeaseRequest,
+        LeaseGrant,
+        SyncRequest,
+    }
 )
 _PHASES = (Phase.SERVING, Phase.FOLLOWING, Phase.IDLE)
 _ADVANCING = ("offset", "keys", "silence", "position", "copies")
@@ -58,22 +71,16 @@ def is_routine(core: Core, event: Event, reported: Progress) -> bool:
         return message.agreed and is_up_to_date(core) if type(message) is SyncAck else type(message) in _MESSAGES
     if type(event) is Progress:
         return _other_fields(event) == _other_fields(reported) and _replication_goes_on(core, event, reported)
-    if type(event) is LinkLost:
-        return core.is_large and event.link < 0
+    if type(event) in (LinkAccepted, LinkUp, LinkLost):
+        return True
     return type(event) is Ordered and type(event.order) in (SendPublish, SendPublishBatch)
-
-
-def can_wait(core: Core, event: Event) -> bool:
-    """Whether a node that is not at rest may treat an event as if it were, and leave its rules to the next tick."""
-    is_request = type(event) is Received and event.link < 0 and event.message.header.shard_id != core.view.me.shard_id
-    return is_request and is_short_of_cpu(core)
 
 
 def _replication_goes_on(core: Core, event: Progress, reported: Progress) -> bool:
     """Whether this replica still follows the same leader, or all replicas of this primary keep pace as members."""
     if core.view.me.is_replica:
         return event.linked and core.leadership.followed_term == core.position.term
-    if not event.copies or len(event.copies) != len(reported.copies) or core.selection.behind_since:
+    if not event.copies or len(event.copies) != len(reported.copies):
         return False
     members, prompt = core.leadership.recorded or (), core.settings.node_timeout * RENEWAL
     return event.copies == reported.copies or all(

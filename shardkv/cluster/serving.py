@@ -9,7 +9,7 @@ FOLLOWING             most voters find its primary failed                    ``f
 CAMPAIGNING           most voters have voted for it                          ``failover/election``
 COMPARING             no other copy can have more; an in-sync copy skips it  ``failover/comparison``
 AWAITING_LEASE        most voters back it, and so no other primary           ``voters/leases``
-AWAITING_LEADERSHIP   most nodes have recorded its in-sync set               ``quorum/leading``
+AWAITING_LEADERSHIP   most acceptors have recorded its in-sync set           ``quorum/leading``
 ====================  =====================================================  ==========================
 
 A restarted primary begins with LOADING and COMPARING. It asks for the lease and for leadership at once, and falls back
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
 
 def advance(core: Core) -> None:
-    """Take every step that is possible now. Called after every event."""
+    """Take every step that is possible now. Called after each event that is more than routine (``routine.py``)."""
     follow_leader(core)
     tend_manual(core)
     end_fetch_if_done(core)

@@ -28,12 +28,11 @@ from .failure_detection import trust_elected
 from .leaders import leader_by_config_epoch, learn_leader
 from .migration.losses import settle_losses
 from .nodes import Node, NodeId, pack_bitmap, unpack_bitmap
+from .timing import ANNOUNCE_DELAY
 from .view import ClusterView
 
 if TYPE_CHECKING:
     from .core import Core
-
-_MOMENT = 0.05
 
 
 class Claim(NamedTuple):
@@ -98,7 +97,7 @@ def _counts_as_update(core: Core, header: Header, claimed: int) -> bool:
     """Whether a replica's header counts as an ``Update``, because this node may not hear from its primary soon. With
     voters it does not ping the primaries of other shards, so their slots would stay without an owner here."""
     is_stranger = header.shard_id != core.view.me.shard_id
-    return bool(core.watching.by_voters and is_stranger and claimed) and not claimed & core.view.assigned
+    return bool(core.relies_on_voters and is_stranger and claimed) and not claimed & core.view.assigned
 
 
 def _note_release(core: Core, sender: NodeId, header: Header, claimed: int) -> None:
@@ -240,4 +239,4 @@ def announce(core: Core) -> None:
 def announce_soon(core: Core) -> None:
     """Broadcast after a short delay, to batch changes. Resharding tools notify every primary of each slot anyway, and
     one broadcast per slot would cost more than the moves."""
-    core.news_due = min(core.news_due, core.now + _MOMENT)
+    core.news_due = min(core.news_due, core.now + ANNOUNCE_DELAY)

@@ -67,17 +67,11 @@ class GossipRate:
 class Watching:
     """The peers that this node pings regularly. Its rules are in ``watching.py``."""
 
-    by_voters: bool = False
-    """The cluster has voters, which watch all nodes on behalf of the others."""
     needed: set[NodeId] = field(default_factory=set)
     """The nodes that this one always watches."""
-    close: set[NodeId] = field(default_factory=set)
-    """Those of them that it pings as often in a large cluster as in a small one."""
     watches_all: bool = True
     chosen_in: object = None
     """The token of the view from which they were chosen."""
-    published: int = 0
-    publishes_until: float = 0.0
     disagreements: dict[NodeId, tuple[float, set[int]]] = field(default_factory=dict)
     """For each voter, when its summary was last found to differ, and in which groups."""
 
@@ -88,11 +82,9 @@ class Pacing:
 
     waiting: dict[NodeId, float] = field(default_factory=dict)
     """Since when each peer has waited, plus a random time, so that the nodes do not all dial the same one first."""
-    next_turn: float = 0.0
-    timed_link: int | None = None
-    dials: int = 1
-    """How many peers the next turn dials."""
-    dials_if_prompt: int = 1
+    dialling: list[NodeId] = field(default_factory=list)
+    """The peers whose turn it is."""
+    next_turn: float = float("inf")
 
 
 @dataclass(slots=True)

@@ -31,7 +31,7 @@ from .nodes import (
     slots_of,
 )
 from .quorum.in_sync import InSync
-from .voters.records import NO_LIST, Holder, VoterList
+from .voters.records import NO_LIST, VOTERS, Holder, VoterList
 
 State: TypeAlias = Literal["ok", "fail"]
 _Record = TypeVar("_Record")
@@ -139,8 +139,13 @@ class ClusterView:
 
     @cached_property
     def majority_of_nodes(self) -> int:
-        """The majority of all nodes, failed ones included. That many must record an in-sync set."""
+        """The majority of all nodes, failed ones included."""
         return sum(not node.flags & HANDSHAKE for node in self.nodes.values()) // 2 + 1
+
+    @property
+    def is_acceptor(self) -> bool:
+        """Whether this node's records of in-sync sets count (``voters/acceptors.py``)."""
+        return self.voter_list.acceptors != VOTERS or self.myself in self.voter_list.ids
 
     def votes(self, node: Node) -> bool:
         """Whether a node counts for majorities: it is on the voter list, or without one, a primary with slots."""
@@ -292,6 +297,8 @@ class ClusterView:
             if node.id not in leaving
         }
         shards = {node.shard_id for node in nodes.values()}
+        # A record can be ahead of the news of its shard, so the end of a handshake must not remove it.
+        is_member_leaving = any(not self.nodes[node].flags & HANDSHAKE for node in leaving if node in self.nodes)
         owners = {(node.shard_id, node.id) for node in map(self.nodes.get, leaving) if node is not None and node.slots}
         leaders = {shard: leader for shard, leader in self.leaders.items() if (shard, leader.node) not in owners}
         return self.but(
@@ -301,7 +308,7 @@ class ClusterView:
             migrating={slot: node for slot, node in self.migrating.items() if node not in leaving},
             importing={slot: node for slot, node in self.importing.items() if node not in leaving},
             taken={node: slots for node, slots in self.taken.items() if node not in leaving},
-            in_sync=_of_shards(self.in_sync, shards) if self.in_sync else self.in_sync,
+            in_sync=_of_shards(self.in_sync, shards) if self.in_sync and is_member_leaving else self.in_sync,
             holders={shard: holder for shard, holder in self.holders.items() if holder.node not in leaving},
         )
 
@@ -477,10 +484,14 @@ class ClusterView:
 
     def _leaders_beside(self, other: ClusterView) -> dict[str, object]:
         """Return what the leases of the shards' leaders rest on, which does not depend on the members of their sets.
-        The records that both views share are left out."""
+        The records that both views share are left out, and so are those on which no other node relies."""
         theirs = other.in_sync.get
         changed = [(shard, noted) for shard, noted in self.in_sync.items() if noted is not theirs(shard)]
-        return {shard: (noted.ballot, noted.since[:2], bool(noted.copies)) for shard, noted in changed}
+        return {
+            shard: (noted.ballot, noted.since[:2], bool(noted.copies))
+            for shard, noted in changed
+            if self.is_acceptor or noted.leader == self.myself
+        }
 
     def opens_beyond(self, other: ClusterView) -> bool:
         """Whether a slot is migrating here but not in ``other``. That becomes a commitment once a key is moved."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Final, Protocol
 
 from ..cluster.migration.tasks import MigrationTask, Trimming
 from ..cluster.nodes import Node, NodeId
@@ -110,6 +110,10 @@ class MigrationPort(Protocol):
         """Finish a session's import with the order ``TakeSlots``. Raises ReplyError."""
 
 
+#: The reply to ``SendPublish`` if the message is queued, but its publisher should wait for the bus.
+CONGESTED: Final = b"congested"
+
+
 class ClusterPort(Protocol):
     """The cluster side of the node."""
 
@@ -137,6 +141,9 @@ class ClusterPort(Protocol):
 
     def endpoint_statistics(self) -> list[tuple[str, int]]:
         """The INFO fields of the endpoint port."""
+
+    def when_uncongested(self, callback: Callable[[], None]) -> None:
+        """Call back when a publisher that has got ``CONGESTED`` may go on."""
 
     def when_taken(self, slots: int, callback: Callable[[], None]) -> None:
         """Call back once this node no longer waits for its replicas in order to take these slots."""

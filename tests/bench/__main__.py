@@ -60,7 +60,7 @@ TABLES: Final = {
     "stalls": "client latency during mass deletion and expiry",
     "rest": "CPU time of a node and of a cluster that no client uses",
     "many-nodes": "CPU time of idle nodes, PUBLISH and CLUSTER SLOTS among 9 to 48 nodes, beside Redis 8.8",
-    "hundred-nodes": "96 nodes in the production configuration form, take writes for ten minutes, and lose a host",
+    "production-cluster": "18 nodes in the production configuration form, lose a host, and are starved of CPU",
     "vectors": "vector sets: CPU time of VADD and VSIM, and recall",
     "modules": "the built-in modules beside Redis Stack (SHARDKV_REDIS_STACK): CPU time and memory",
     "retention": "time series: memory and waits during ten million TS.ADD with a retention period",

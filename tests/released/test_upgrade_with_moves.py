@@ -1,4 +1,4 @@
-"""Two shards of a recent release are upgraded node by node, while a client writes and its slot moves to and fro."""
+"""A cluster of a recent release is upgraded node by node, while a client writes and its slot moves to and fro."""
 
 from __future__ import annotations
 
@@ -19,10 +19,13 @@ pytestmark = [pytest.mark.wire, pytest.mark.extended]
 KEY, SLOT = "b", 3300
 
 
-class TwoShards(World):
+class Shards(World):
     def create(self, addresses):
-        done = run_admin("create-cluster", *addresses, "--replicas", len(addresses) // 2 - 1, "--yes")
+        done = run_admin("create-cluster", *addresses, "--replicas", min(len(addresses) // 2 - 1, 2), "--yes")
         assert done.returncode == 0, done.stdout + done.stderr
+        if len(addresses) > 6:  # Several shards on one host get no voters by themselves.
+            done = run_admin("voters", addresses[0], "--auto", "--yes")
+            assert done.returncode == 0, done.stdout + done.stderr
 
     def check(self, *options):
         first = self.servers[0]
@@ -34,10 +37,14 @@ class TwoShards(World):
 
     def move_the_slot(self):
         source = wait_for(lambda: self.shard_of(KEY), 30)[0]
-        [target] = [server for server in self.servers if server is not source and self.is_primary(server)]
+        target = next(server for server in self.servers if server is not source and self.is_primary(server))
         name = answered_by([target], ("CLUSTER", "MYID"))
         answered_by([source], ("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", SLOT, SLOT, "NODE", name))
         wait_for(lambda: self.shard_of(KEY)[0] is target, 60, "the slot has moved")
+
+    def wait_until_voters_record_sets(self, alone):
+        field = b"cluster_voters_record_sets:1"
+        wait_for(lambda: all((field in answered_by([each], ("CLUSTER", "INFO"))) == alone for each in self.servers), 60)
 
     def restart_each_as(self, program, order, writer):
         for server in (self.servers[number] for number in order):
@@ -55,6 +62,7 @@ class TwoShards(World):
     [
         (NinthReleasedNode, "quorum", (3, 0, 1, 2)),
         pytest.param(NinthReleasedNode, "local", (5, 4, 3, 2, 1, 0), marks=pytest.mark.long),
+        pytest.param(NinthReleasedNode, "quorum", range(17, -1, -1), marks=pytest.mark.long),
         pytest.param(EighthReleasedNode, "quorum", (5, 4, 3, 2, 1, 0), marks=pytest.mark.long),
         pytest.param(EighthReleasedNode, "local", (3, 0, 1, 2), marks=pytest.mark.long),
     ],
@@ -62,12 +70,14 @@ class TwoShards(World):
 )
 def test_no_write_is_lost(release, durability, order):
     options = {"durability": durability, "shutdown_on_sigterm": "failover", "cluster_node_timeout": 10_000}
-    with TwoShards(release, None, ["right"] * len(order), **options) as world:
+    with Shards(release, None, ["right"] * len(order), **options) as world:
         with Writer(nullcontext, world.push, pause=0.02) as writer:
             world.restart_each_as(Node.program, order, writer)
             for server in world.servers:
                 assert f"shardkv_version:{__version__}".encode() in answered_by([server], ("INFO", "server"))
+            world.wait_until_voters_record_sets(True)
             if release is NinthReleasedNode:  # It can read the new nodes.conf, so a node can go back.
                 world.restart_each_as(release.command(), order[:1], writer)
+                world.wait_until_voters_record_sets(False)
         assert set(writer.numbers) <= set(map(int, answered_by(world.servers, ("LRANGE", KEY, 0, -1))))
         world.check("--data")

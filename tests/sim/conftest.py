@@ -1,13 +1,24 @@
-"""Clusters for the simulation tests. ``SEED=n`` replays a run, ``NODES=n`` sizes the large cluster."""
+"""Clusters for the simulation tests. ``SEED=n`` replays a run, ``NODES=n`` sizes the large cluster, and
+``TIMING=NAME=value`` changes a constant of ``timing.py``."""
 
 from __future__ import annotations
 
 import os
+import sys
+from ast import literal_eval
 
 import pytest
 from shardkv_testing.simulation.network import Cluster
 
 NODE_TIMEOUT = 2.0
+
+
+@pytest.fixture(autouse=True)
+def _changed_timing(monkeypatch):
+    name, _, value = os.environ.get("TIMING", "").partition("=")
+    for path, module in list(sys.modules.items()) if name else ():
+        if path.startswith(("shardkv.cluster", "tests.sim")) and name in vars(module):
+            monkeypatch.setattr(module, name, literal_eval(value))
 
 
 @pytest.fixture

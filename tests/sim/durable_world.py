@@ -180,6 +180,12 @@ class DurableWorld(Cluster):
         self._write_state(host)
         self._release(host)
 
+    def _shake_hands(self, link, host, event):
+        if self.is_frozen(host.name):
+            self._at(self.stores[host.name].frozen_until, self._shake_hands, link, host, event)
+        else:
+            super()._shake_hands(link, host, event)
+
     def _write_state(self, host: Host) -> None:
         assert host.machine is not None
         store, state = self.stores[host.name], host.machine.slot_state

@@ -16,10 +16,10 @@ from shardkv_testing.simulation.hosts import Host
 
 from shardkv.cluster.bus.messages import Ping, Pong
 from shardkv.cluster.effects import DropSlots, Effect, Send
-from shardkv.cluster.events import Ordered, Strayed
+from shardkv.cluster.events import Emptied, Ordered, Strayed
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.migration.offers import Offer, Stage
-from shardkv.cluster.nodes import SLOTS
+from shardkv.cluster.nodes import SLOTS, bitmap_of, slots_of
 from shardkv.cluster.orders import (
     AcceptSlots,
     AdminCommand,
@@ -168,6 +168,11 @@ class MigratingWorld(DurableWorld):
         view = machine.view
         if not view.strays or self.is_frozen(host.name):
             return
+        if emptied := bitmap_of(
+            slot for slot in slots_of(machine.leftover_strays) if not self.keys_in(host.name, slot)
+        ):
+            self._handle(host, Emptied(emptied))
+            view = machine.view
         kept = machine.inherited_strays | machine.taking
         kept |= sum(1 << slot for (_, slot), each in self._imports.items() if each.target is machine)
         if ended := view.strays & ~kept:

@@ -6,6 +6,7 @@ import pytest
 
 from shardkv.cluster import nodesconf
 from shardkv.cluster.bus.messages import Ping
+from shardkv.cluster.describe import shards_reply
 from shardkv.cluster.nodes import Leader
 from shardkv.cluster.orders import BumpEpoch, Failover, ForgetNode, GiveSlots, Replicate
 from shardkv.resp.replies import OK
@@ -277,3 +278,15 @@ def test_only_a_confirmed_source_ends_an_offer_to_a_forgotten_shard(seed):
     assert world.view("n0").offers
     world.heal()
     served_by(world, SLOT, "n0")
+
+
+def test_cluster_shards_lists_one_online_primary_throughout_a_failover(world):
+    for name in ("n3", "n7"):
+        assert world.order(name, Failover()) == OK
+    machine = world.machine("n2")
+    for _ in range(300):
+        world.wait(0.0005)
+        shards = shards_reply(machine.view, machine.liveness(), machine.settings)
+        roles = [[(node[b"role"], node[b"health"]) for node in shard[b"nodes"]] for shard in shards]
+        assert [each.count((b"master", b"online")) for each in roles] == [1] * 4
+    assert machine.view.holder(SLOT) == world.id("n3")

@@ -1,4 +1,4 @@
-"""A cluster that is short of CPU connects and recovers slowly, and does not add to its own load."""
+"""A cluster that is short of CPU loses nothing, does not add to its own load, and recovers by itself."""
 
 from collections import Counter
 from random import Random
@@ -7,19 +7,19 @@ import pytest
 
 from shardkv.cluster.bus.messages import AuthAck, AuthRequest, SyncRequest
 from shardkv.cluster.busy import make_chain
-from shardkv.cluster.effects import Connect, Disconnect, Resolve
-from shardkv.cluster.events import LinkAccepted, LinkLost, LinkUp, Ordered, Reconfigured, Tick
+from shardkv.cluster.effects import Connect, Disconnect
+from shardkv.cluster.events import LinkAccepted, LinkUp, Tick
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.migration.offers import Offer
 from shardkv.cluster.nodes import MASTER, MYSELF, Node
-from shardkv.cluster.orders import OfferSlots, WithdrawSlots
-from shardkv.cluster.retries import RENEWAL
 from shardkv.cluster.settings import Settings
+from shardkv.cluster.timing import RENEWAL
 from shardkv.cluster.view import ClusterView
+from shardkv.cluster.voters import records
 from shardkv.cluster.voters.records import VoterList
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.outages import faults
 from tests.sim.outages.world import OutageWorld
+from tests.support.anomalies import contradiction
 
 IDS = [f"{number:040x}" for number in range(60)]
 VOTERS, START = IDS[1:4], 1000.0
@@ -39,16 +39,18 @@ def count_lines(world, text):
 class AmongSilentPeers:
     """One of 60 nodes. The others accept its links after these times, and send nothing. None stands for never."""
 
-    def __init__(self, connect, handshake, slots=0):
+    def __init__(self, connect, handshake):
         nodes = {
             each: Node(each, ip="10.0.0.1", port=7000 + at, bus_port=17000 + at, flags=MASTER | MYSELF * (not at))
             for at, each in enumerate(IDS)
         }
-        view = ClusterView(IDS[0], nodes, voter_list=VoterList(0, 1, tuple(VOTERS))).amend(IDS[0], shard_id=IDS[0])
-        self.machine = ClusterMachine(view.assign(IDS[0], slots), Settings(node_timeout=NODE_TIMEOUT), Random(1), START)
+        view = ClusterView(IDS[0], nodes, voter_list=VoterList(0, 1, tuple(VOTERS), records.VOTERS)).amend(
+            IDS[0], shard_id=IDS[0]
+        )
+        self.machine = ClusterMachine(view, Settings(node_timeout=NODE_TIMEOUT), Random(1), START)
         self.delays = {LinkAccepted: connect, LinkUp: handshake}
         self.now, self.due, self.dialled = START, [], {}
-        self.effects, self.moved = Counter(), ()
+        self.effects = Counter()
 
     def run(self, seconds):
         end = self.now + seconds
@@ -61,88 +63,55 @@ class AmongSilentPeers:
                 self.effects[type(effect)] += 1
                 if isinstance(effect, Connect):
                     self.dialled.setdefault(effect.node, self.now - START)
-                    delays = {LinkLost: 0.0002} if effect.node in self.moved else self.delays
-                    self.due += [(self.now + delay, kind(effect.link)) for kind, delay in delays.items() if delay]
-
-    def count_effects(self, kind, seconds, *, stalls=False):
-        before = self.effects[kind]
-        for _ in range(seconds):
-            self.now += 1.5 * stalls
-            self.run(1)
-        return self.effects[kind] - before
+                    self.due += [(self.now + delay, kind(effect.link)) for kind, delay in self.delays.items() if delay]
 
 
 @pytest.mark.parametrize(
-    ("connect", "handshake", "least", "most"),
-    [(0.0002, 0.005, 0, 0.1), (0.06, 0.3, 0, 2), (None, None, 0, 2), (0.0002, 0.05, 5, 120), (0.0002, None, 5, 900)],
-    ids=["prompt", "distant", "unreachable", "overloaded", "hung"],
+    ("connect", "handshake", "turn"),
+    [(0.0002, 0.005, 0.005), (0.0002, 0.6, 0.6), (None, None, 0.25)],
+    ids=["prompt", "overloaded", "unreachable"],
 )
-def test_the_voters_are_dialled_at_once_and_the_others_as_fast_as_their_hosts_allow(connect, handshake, least, most):
+def test_the_voters_are_dialled_at_once_and_the_others_a_few_at_a_time(connect, handshake, turn):
     node = AmongSilentPeers(connect, handshake)
-    while len(node.dialled) < len(IDS) - 1 and node.now < START + most:
-        node.run(0.1)
-    assert [node.dialled[voter] for voter in VOTERS] == [0, 0, 0]
+    node.run(2.5 * turn)
+    assert [node.dialled.pop(voter) for voter in VOTERS] == [0, 0, 0]
+    assert sorted(node.dialled.values())[:12] == pytest.approx([0] * 4 + [turn] * 4 + [2 * turn] * 4)
+    node.run(60)
     assert len(node.dialled) == len(IDS) - 1
-    assert least < max(node.dialled.values()) < most
 
 
-@pytest.mark.parametrize(("slots", "is_done"), [(1, True), (0, False)])
-def test_a_restarted_primary_dials_all_nodes_without_pauses(slots, is_done):
-    node = AmongSilentPeers(0.0002, 0.05, slots)
-    node.run(4)
-    assert (len(node.dialled) == len(IDS) - 1) == is_done
+@pytest.mark.parametrize(
+    ("shards", "quorum"),
+    [(2, True), pytest.param(6, True, marks=pytest.mark.extended), pytest.param(6, False, marks=pytest.mark.long)],
+)
+def test_nodes_that_were_starved_serve_again_within_three_node_timeouts(seed, shards, quorum):
+    world = OutageWorld(seed, quorum=quorum, shards=shards)
+    world.full_sync_seconds = 0
+    processor = world.share_processor(world.hosts, 0.3 / shards)
+    world.wait(8 * NODE_TIMEOUT)
+    assert world.refusals
+    assert max(world.machine(name).lateness for name in world.hosts) > NODE_TIMEOUT / 4
+    processor.seconds_per_event = 0.0001
+    world.wait(3 * NODE_TIMEOUT)
+    for key in world.keys:
+        assert world.longest_pause(key, world.now - 0.5) < 0.25
+        assert not (quorum and contradiction(world.operations, key, world.final(key)))
+    assert max(world.machine(name).lateness for name in world.hosts) < 0.05
 
 
-def test_nodes_that_refuse_connections_are_dialled_seldom_until_the_overload_is_over():
-    node = AmongSilentPeers(None, None)
-    node.delays = {LinkLost: 0.0002}
-    node.run(5)
-    node.count_effects(Connect, 2, stalls=True)
-    overloaded = node.count_effects(Connect, 10, stalls=True)
-    node.run(12 * NODE_TIMEOUT)
-    assert 0 < overloaded < node.count_effects(Connect, 10) / 5
-
-
-def test_a_node_saves_work_for_as_long_as_the_voters_do_not_finish_its_handshakes():
-    node = AmongSilentPeers(0.0002, None)
-    node.run(20 * NODE_TIMEOUT)
-    assert node.machine.is_short_of_cpu
-    node.delays = {LinkLost: 0.0002}
-    node.run(60 + 10 * NODE_TIMEOUT)
-    assert not node.machine.is_short_of_cpu
-
-
-def test_a_node_that_is_short_of_cpu_wants_prompt_progress_while_it_offers_slots():
-    node, offer = AmongSilentPeers(0.0002, 0.005, slots=1), Offer(1, 1, IDS[-1], "")
-    node.run(0.1)
-    node.now += 1.5
-    for order, is_steady in ((OfferSlots(offer), False), (WithdrawSlots(offer), True)):
-        node.machine.handle(Ordered(order, 1), node.now)
-        assert (node.machine.is_short_of_cpu, node.machine.steady) == (True, is_steady)
-
-
-def test_lost_peers_alone_do_not_show_that_cpu_time_is_short():
-    node = AmongSilentPeers(0.0002, 0.005)
-    node.delays[LinkLost] = 0.3
-    node.run(0.5)
-    assert node.machine.extra_time_after(1)
-    assert not node.machine.is_short_of_cpu
-
-
-def test_a_node_without_any_link_searches_for_addresses_even_while_it_is_short_of_cpu():
-    node = AmongSilentPeers(None, None)
-    node.machine.handle(Reconfigured(Settings(node_timeout=NODE_TIMEOUT, seeds=(("seed", 17000),))), START)
-    assert node.count_effects(Resolve, 5, stalls=True) > 1
-
-
-def test_a_node_that_stays_short_of_cpu_searches_for_moved_voters_now_and_then():
-    node = AmongSilentPeers(0.0002, 0.005)
-    node.moved = VOTERS[:2]
-    node.machine.handle(Reconfigured(Settings(node_timeout=NODE_TIMEOUT, seeds=(("seed", 17000),))), START)
-    node.count_effects(Resolve, 2, stalls=True)
-    assert 0 < node.count_effects(Resolve, 20, stalls=True) < 5
-    node.run(10 * NODE_TIMEOUT)
-    assert node.count_effects(Resolve, 10) > 5
+def test_a_restarted_node_is_dialled_again_although_an_earlier_dial_hangs(seed):
+    world = OutageWorld(seed, quorum=False)
+    world.keys.clear()
+    world.crash("n2")
+    world.until(lambda: world.failed("n2", "n0"), 2 * NODE_TIMEOUT, "it has failed")
+    world.reconfigure("n0", node_timeout=15)
+    world.restart("n2")
+    world.freeze("n2", 10)
+    world.wait(3)
+    world.dead_links.update(world.hosts["n2"].links.values())
+    world.crash("n2")
+    world.restart("n2")
+    world.until(lambda: not world.failed("n2", "n0"), 0.5, "it is back")
 
 
 @pytest.mark.extended
@@ -184,16 +153,16 @@ def test_a_single_stall_does_not_make_a_node_keep_silent_links_longer():
     assert node.effects[Disconnect]
 
 
-def test_a_node_whose_checks_wait_behind_other_events_keeps_silent_links_longer():
+def test_a_node_whose_timers_wait_behind_other_events_suspects_its_peers_later():
     node = AmongSilentPeers(0.0002, 0.005)
     node.run(0.1)
-    for _ in range(200):
+    while node.now < START + NODE_TIMEOUT + 0.01:
         node.now += 0.01
         node.machine.handle(LinkAccepted(-1), node.now)
+    node.machine.handle(Tick(), node.now)
+    assert node.machine.view.reachable_voters() == VOTERS
     node.run(NODE_TIMEOUT)
-    assert not node.effects[Disconnect]
-    node.run(9 * NODE_TIMEOUT)
-    assert node.effects[Disconnect]
+    assert not node.machine.view.reachable_voters()
 
 
 @pytest.mark.extended
@@ -240,33 +209,6 @@ def test_a_replica_does_not_wait_for_ever_for_a_sibling_that_gets_no_votes(seed)
     for second in range(30):
         world.after(second, world.freeze, other, 0.7)
     world.until(lambda: world.view(other).me.slots, 12 * NODE_TIMEOUT, "the other replica has won")
-
-
-@pytest.mark.extended
-def test_a_replica_of_a_large_cluster_leaves_the_set_only_if_it_stays_behind(seed):
-    world = large_world(seed, quorum=True)
-    world.jitter = 0  # Otherwise replicas also fall behind at random.
-    world.keys.append(8192)
-    world.wait(1)
-    changes = count_lines(world, "In-sync set")
-    world.freeze("n9", 0.08)
-    world.wait(1)
-    assert count_lines(world, "In-sync set") == changes
-    world.freeze("n9", 0.7)
-    world.until(lambda: world.machine("n3").copies_in_sync == 2, 0.6, "it has left the set")
-
-
-@pytest.mark.extended
-def test_a_frozen_primary_is_replaced_in_time_although_its_links_are_kept_for_a_while(seed):
-    world = large_world(seed)
-    world.wait(NODE_TIMEOUT)
-    host = world.hosts["n3"]
-    accepted = host.accepted
-    world.freeze("n3", 20 * NODE_TIMEOUT)
-    world.until(lambda: count_lines(world, "election won"), 2 * NODE_TIMEOUT, "a replica has won")
-    world.wait(NODE_TIMEOUT)
-    assert host.accepted == accepted
-    world.until(lambda: host.accepted > accepted, 12 * NODE_TIMEOUT, "a link is replaced")
 
 
 def test_votes_that_come_after_their_election_make_the_next_one_longer(seed, monkeypatch):

@@ -8,7 +8,7 @@ import pytest
 
 from shardkv.cluster import busy
 from shardkv.cluster.bus.messages import Ping, StepAside
-from shardkv.cluster.events import Hinted, LinkAccepted
+from shardkv.cluster.events import Hinted
 from shardkv.cluster.orders import Failover, SendPublish
 from shardkv.cluster.quorum.leading import has_leadership, leads_until
 from tests.sim.conftest import NODE_TIMEOUT
@@ -224,12 +224,10 @@ def test_a_replica_is_elected_although_every_vote_comes_after_a_second(seed):
     world.until(world.writer, 45, "a replica serves")
 
 
-def test_a_node_whose_host_has_accepted_the_link_gets_a_minute_for_its_handshake(strangers):
-    strangers.cut(["n1"], ["n0"])
+def test_a_node_whose_host_has_accepted_the_link_gets_half_a_minute_for_its_handshake(strangers):
+    strangers.drops = lambda *_: True
     strangers.meet("n0", "n1")
-    strangers.wait(0.01)
-    strangers._handle(strangers.hosts["n0"], LinkAccepted(1))
-    assert strangers.until(lambda: len(strangers.view("n0").nodes) == 1, 61, "it gives up") > 59
+    assert strangers.until(lambda: len(strangers.view("n0").nodes) == 1, 31, "it gives up") > 29
 
 
 def test_a_restarted_primary_asks_each_member_that_it_cannot_reach_in_turn(seed):

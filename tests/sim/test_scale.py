@@ -16,11 +16,13 @@ from shardkv_testing.simulation.network import START, Cluster
 
 from shardkv.cluster.bus.messages import Message
 from shardkv.cluster.bus.wire import BUS
+from tests.sim.outages import search
 
 TIMEOUT = 15.0
 HEADER_BYTES = 2600
 """Two kilobytes of slots, ids and names."""
 ENTRY_BYTES = 110
+SECONDS_PER_EVENT = 0.0004
 
 
 @pytest.fixture(autouse=True)
@@ -132,3 +134,13 @@ def test_a_thousand_nodes_elect_and_agree(seed: int) -> None:
     world.wait(TIMEOUT / 3)
     print(f"at peace: {meter}")
     world.check()
+
+
+@pytest.mark.long
+def test_201_nodes_with_a_core_each_serve_two_node_timeouts_after_losing_a_host(seed: int) -> None:
+    case = search.Case(seed, "quorum", "steady", "n0", "vanish", shards=67)
+    world = search.healthy_world(case)
+    for name in world.hosts:
+        world.share_processor([name], SECONDS_PER_EVENT)
+    world.wait(1)
+    assert not search.find_violation(case, world)

@@ -33,12 +33,11 @@ def test_only_the_messages_of_voters_grow_with_the_cluster(seed, quorum):
 
 
 @pytest.fixture
-def world(seed, monkeypatch):
+def world(seed):
     """n3 is the primary of n7 and n11. None of them is a voter, and n4 belongs to another shard."""
     made = OutageWorld(seed, quorum=False, shards=4)
     made.keys.clear()
     made.wait(NODE_TIMEOUT)
-    monkeypatch.setattr("shardkv.cluster.links.ping_random_peer", lambda core: None)
     return made
 
 
@@ -82,3 +81,25 @@ def test_all_nodes_learn_a_new_port_of_a_node_that_does_not_ping_them(world, nam
 
     world.reconfigure(name, announce_tls_port=7443)
     world.until(is_known, 5 * NODE_TIMEOUT, "all know the port")
+
+
+def publish_everywhere(world):
+    """Return how many of the messages arrive."""
+    for name in world.hosts:
+        world.order(name, SendPublish(b"news", b"text", sharded=False))
+    world.wait(0.5)
+    return sum(len(host.delivered) for host in world.hosts.values())
+
+
+def test_idle_links_survive_a_firewall(world):
+    world.firewall_seconds = 2 * NODE_TIMEOUT
+    world.wait(4 * NODE_TIMEOUT)
+    assert publish_everywhere(world) == 12 * 11
+
+
+def test_dead_links_are_replaced_although_nothing_is_sent_on_them(world):
+    world.firewall_seconds = 0.75 * NODE_TIMEOUT
+    world.until(lambda: world.dead_links, 2 * NODE_TIMEOUT, "the firewall forgets links")
+    world.firewall_seconds = float("inf")
+    world.wait(4 * NODE_TIMEOUT)
+    assert publish_everywhere(world) == 12 * 11

@@ -25,6 +25,8 @@ def paint(engine: Engine, view: ClusterView, jobs: Sequence[object] = ()) -> Non
         standing=Standing(Phase.SERVING),
         is_in_sync=True,
         copies_in_sync=1,
+        lateness=0.0,
+        dropped_messages=0,
     )
     migrations = SimpleNamespace(slot_migrations=lambda: list(jobs))
     port = SimpleNamespace(machine=machine, migrations=migrations, links_exceeded=lambda: 0, link_totals=lambda: (0, 0))

@@ -21,7 +21,7 @@ from shardkv.cluster.bus.handshake import Handshake, Role
 from shardkv.cluster.bus.messages import AuthAck, Fail, Header, Message, Ping, Publish
 from shardkv.cluster.bus.wire import FRAME_LIMIT, FrameReader, encode
 from shardkv.cluster.effects import Answer, Connect, Disconnect, Effect, Follow, Log, Persist, Route, Send
-from shardkv.cluster.events import Event, LinkAccepted, LinkLost, LinkUp, LinkWorks, Ordered, Received, Tick
+from shardkv.cluster.events import Dropped, Event, LinkAccepted, LinkLost, LinkUp, Ordered, Received, Tick
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.nodes import ALL_SLOTS, SLOTS, Node
 from shardkv.cluster.orders import AddSlots, BumpEpoch, MeetNode, SaveConfig, SetConfigEpoch
@@ -147,16 +147,34 @@ def test_a_node_with_another_secret_gets_no_link_and_both_logs_say_why(
     trio.run(main)
 
 
-def test_a_probe_confirms_only_a_link_that_reaches_its_peer() -> None:
+@pytest.mark.parametrize("secret", [b"", SECRET])
+def test_a_ping_overtakes_published_messages_which_then_have_its_header(secret: bytes) -> None:
+    async def main() -> None:
+        async with Peer("a", secret).running() as a, Peer("b", secret).running() as b:
+            await connected(a, b)
+            a.bus.send(1, Ping(first := header("first")))
+            for number in range(100):
+                a.bus.send(1, Publish(first, b"%d" % number, bytes(100_000)))
+            assert a.bus.is_congested()
+            a.bus.send(1, ping := Ping(header("later")))
+            await until(lambda: len(b.heard()) == 102)
+            assert b.heard().index(ping) < 12
+            assert [int(each.channel) for each in b.heard() if isinstance(each, Publish)] == list(range(100))
+            assert b.heard()[-1].header == ping.header
+            assert not a.bus.is_congested()
+
+    trio.run(main)
+
+
+def test_the_published_messages_of_a_closed_link_are_counted() -> None:
     async def main() -> None:
         async with Peer("a").running() as a, Peer("b").running() as b:
             await connected(a, b)
-            await until(lambda: a.bus.probe(1) or LinkWorks(1) in a.events)
-            a.events.clear()
-            a.bus.unreachable = frozenset({"?"})
-            a.bus.probe(1)
-            a.bus.probe(2)
-            assert not a.events
+            for _ in range(100):
+                a.bus.send(1, Publish(header("a"), b"news", bytes(100_000)))
+            a.bus.disconnect(1)
+            await until(lambda: isinstance(a.events[-1], Dropped))
+            assert 88 < a.events[-1].count < 100
 
     trio.run(main)
 
@@ -164,7 +182,7 @@ def test_a_probe_confirms_only_a_link_that_reaches_its_peer() -> None:
 def test_a_refused_connect_is_a_lost_link() -> None:
     async def main() -> None:
         async with Peer("a").running() as a:
-            for link, (ip, port) in enumerate([(HOST, 1), ("no.such.name", 7000), (HOST, 70000), ("", 0)], 1):
+            for link, (ip, port) in enumerate([(HOST, 1), ("localhost", 1), (HOST, 70000), ("", 0)], 1):
                 a.bus.connect(Connect(link, "?", ip, port))
             await until(lambda: len(a.events) == 4)
             assert sorted(event.link for event in a.events if isinstance(event, LinkLost)) == [1, 2, 3, 4]
@@ -292,7 +310,7 @@ def test_a_peer_that_does_not_read_costs_its_link_and_no_more() -> None:
                     if not links:
                         break
                     assert links[0].send_buffer_used <= limits.sendbuf
-                await until(lambda: a.events == [LinkUp(1), LinkLost(1)])
+                await until(lambda: list(map(type, a.events)) == [LinkUp, Dropped, LinkLost])
                 assert a.bus.statistics().sendbuf_exceeded == 1
                 assert len(a.lines) == 1
                 a.bus.send(1, Publish(header("a"), b"c", bytes(FRAME_LIMIT)))

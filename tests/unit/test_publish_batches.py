@@ -33,7 +33,9 @@ def publish(orders, pause=0.0, seconds_to_send=0.0):
 
 
 def single(order):
-    return [SendPublish(*each, False) for each in order.messages] if type(order) is SendPublishBatch else [order]
+    return (
+        [SendPublish(*each, order.sharded) for each in order.messages] if type(order) is SendPublishBatch else [order]
+    )
 
 
 def test_rare_messages_are_not_delayed():

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from shardkv.cluster import nodesconf
 from shardkv.cluster.nodes import MASTER, MIGRATE_TO, MYSELF, SLAVE, Node, NodeId, bitmap_of_range
 from shardkv.cluster.view import ClusterView
-from shardkv.cluster.voters.records import NO_LIST, VoterList
+from shardkv.cluster.voters.records import NO_LIST, VOTERS, VoterList
 
 from ..address import Address
 from .plan import ClusterPlan, Member, arrange
@@ -52,7 +52,9 @@ def newborn_files(places: Sequence[Place], shards: int, spares: int = 0) -> list
         nodes[head] = replace(nodes[head], flags=flags, slots=slots, config_epoch=primary.epoch)
         for replica in primary.replicas:
             nodes[replica.id] = replace(nodes[replica.id], flags=SLAVE, primary=head, shard_id=head)
-    voters = VoterList(shards, 1, tuple(sorted(voter.id for voter in design.voters))) if design.voters else NO_LIST
+    voters = (
+        VoterList(shards, 1, tuple(sorted(voter.id for voter in design.voters)), VOTERS) if design.voters else NO_LIST
+    )
     return [
         nodesconf.dump(
             ClusterView(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
+from shardkv.cluster.bus.messages import Header
 from shardkv.cluster.effect_order import EffectOrder
 from shardkv.cluster.effects import (
     Deliver,
@@ -16,17 +17,28 @@ from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.settings import Settings
 from shardkv.cluster.view import ClusterView
 
+from .processors import Processor
+
 
 class Link:
     """One connection: its two ends and its link number at each."""
 
-    __slots__ = ("accepted", "acceptor", "dialled", "dialler", "latest", "open")
+    __slots__ = ("_silence", "accepted", "acceptor", "busy_until", "dialled", "dialler", "header", "latest", "open")
 
     def __init__(self, dialler: str, dialled: int, acceptor: str, accepted: int) -> None:
         self.dialler, self.dialled = dialler, dialled
         self.acceptor, self.accepted = acceptor, accepted
         self.open = True
         self.latest: dict[str, float] = {}
+        self.busy_until = 0.0  #: when the dialler's published messages have been sent
+        self.header: Header | None = None  #: the last one that the dialler has sent
+        self._silence = (0.0, 0.0)
+
+    def note_silence(self, now: float) -> float:
+        """This second's probe has had no answer. Returns for how long that has been so."""
+        first, last = self._silence
+        self._silence = (first if now < last + 2 else now), now
+        return now - self._silence[0]
 
     def other(self, name: str) -> tuple[str, int]:
         """The other end and the link's number there."""
@@ -76,6 +88,7 @@ class Host:
     byte_at: float = 0.0
     """When the last byte of the primary's stream came."""
     paused_until: float = 0.0
+    processor: Processor | None = None
 
     def replicate(self, primary: Host, now: float) -> None:
         """One step of replication from a running, reachable primary."""

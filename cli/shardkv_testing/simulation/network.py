@@ -5,7 +5,8 @@ messages travel as the immutable objects they are. Two runs of the same scenario
 ``trace``, on any machine. A failing test prints the seed; ``SEED=n`` in the environment replays it.
 
 The network is TCP as the bus sees it: a dial to a dead host is refused, one into a partition hangs; a closed link is
-noticed at the other end unless a partition hides it; and, harsher than TCP, single messages may be lost.
+noticed at the other end unless a partition hides it; and, harsher than TCP, single messages may be lost. A
+host accepts a connection at once, but the handshake needs its node. The kernel ends a link that stays unanswered.
 """
 
 from __future__ import annotations
@@ -15,11 +16,13 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from heapq import heappop, heappush
+from math import inf
 from random import Random
 from typing import Any
 
 from shardkv.cluster import nodesconf
-from shardkv.cluster.bus.messages import AuthAck, Message, OffsetReply, OffsetRequest
+from shardkv.cluster.bus.messages import AuthAck, Message, OffsetReply, OffsetRequest, Published, count_published
+from shardkv.cluster.bus.wire import encode
 from shardkv.cluster.effect_order import EffectOrder
 from shardkv.cluster.effects import (
     Answer,
@@ -33,17 +36,17 @@ from shardkv.cluster.effects import (
     Follow,
     Log,
     PauseWrites,
-    ProbeLink,
     Resolve,
     Route,
     Send,
 )
 from shardkv.cluster.events import (
+    Dropped,
     Event,
     KeysLeft,
+    LinkAccepted,
     LinkLost,
     LinkUp,
-    LinkWorks,
     Ordered,
     Received,
     Reconfigured,
@@ -62,10 +65,14 @@ from shardkv.resp.replies import OK
 from .disks import NodesFile
 from .hosts import Host, Link
 from .invariants import Invariants, check_view, shared_state
+from .processors import EVENTS_PER_HANDSHAKE, Processor
 
 START = 1_700_000_000.0
 PORT, BUS_PORT = 7000, 17000
 _WIRE_MIN, _WIRE_MAX = 0.0005, 0.002
+_PROBE_SECONDS = 4
+#: What the kernels of both ends buffer, and so what a lease may have to wait for.
+_BUFFERED_BYTES = 640 * 1024
 
 
 class Cluster:
@@ -81,8 +88,12 @@ class Cluster:
         self.cuts: dict[tuple[str, str], None] = {}
         self.drops: Callable[[str, str, Message], bool] | None = None
         """Whether a message from one node to another is lost."""
-        self.lossy_links: set[Link] = set()
-        """The links that have lost a message. They fail every later probe."""
+        self.dead_links: set[Link] = set()
+        """The links that lose every packet, although neither end has closed them."""
+        self.firewall_seconds = inf
+        """A link dies if it is idle for this long. The kernel's probes come once in a node timeout."""
+        self.bandwidth = inf
+        """How many bytes of published messages a link carries in a second."""
         self.trace = 0
         self.events = 0
         self.messages = self.bytes = 0
@@ -104,6 +115,7 @@ class Cluster:
         """Called for every line that a node writes to its log."""
         for index in range(count):
             self.add(f"n{index}", Settings(**settings))
+        self._probe_links()
 
     # Setup ----------------------------------------------------------------------------------------------------------
 
@@ -258,6 +270,15 @@ class Cluster:
             for receiver in receivers:
                 self.cuts[sender, receiver] = None
 
+    def share_processor(self, names: Iterable[str], seconds_per_event: float) -> Processor:
+        """Let these nodes run on one processor. Otherwise their work takes no time."""
+        processor = Processor(
+            seconds_per_event, lambda seconds, action: self._at(self.now + seconds, action), lambda: self.events
+        )
+        for name in names:
+            self.hosts[name].processor = processor
+        return processor
+
     def write(self, name: str) -> bool:
         """A client writes to a node. Returns whether it was acknowledged."""
         host = self.hosts[name]
@@ -353,6 +374,13 @@ class Cluster:
         self._sequence += 1
         heappush(self._heap, (when, self._sequence, action, arguments))
 
+    def _work_at(self, when: float, host: Host, action: Callable[..., None], *arguments: Any) -> None:
+        """Schedule something for which a node needs its processor."""
+        if host.processor is None:
+            self._at(when, action, *arguments)
+        else:
+            self._at(when, host.processor.run, host.name, partial(action, *arguments))
+
     def _later(self, host: Host, life: int, seconds: float, action: Callable[[], None]) -> None:
         self._at(self.now + seconds, lambda: action() if host.lives == life and host.machine is not None else None)
 
@@ -366,9 +394,9 @@ class Cluster:
         assert host.machine is not None
         # Never sooner than a millisecond: a driver's loop is not faster either.
         when = max(host.machine.deadline - host.skew, self.now + 0.001)
-        if when < host.tick_at or host.tick_at <= self.now:
+        if when < host.tick_at or (host.tick_at <= self.now and host.processor is None):
             host.tick_at = when
-            self._at(when, self._tick, host, host.lives)
+            self._work_at(when, host, self._tick, host, host.lives)
 
     def _tick(self, host: Host, life: int) -> None:
         if host.lives != life or host.machine is None or host.tick_at > self.now:
@@ -412,9 +440,6 @@ class Cluster:
             self._at(self._wire(), self._dial, host, host.lives, effect)
         elif isinstance(effect, Disconnect):
             self._close(host, effect.link)
-        elif isinstance(effect, ProbeLink):
-            if effect.link in host.links and host.links[effect.link] not in self.lossy_links:
-                self._at(self.now, self._inform, host, host.lives, LinkWorks(effect.link))
         elif isinstance(effect, Route):
             host.routed = effect.view
             if not self.meddled:
@@ -439,7 +464,7 @@ class Cluster:
         elif isinstance(effect, Deliver):
             host.delivered.append(effect)
         elif isinstance(effect, DeliverBatch):
-            host.delivered += [Deliver(*each, sharded=False) for each in effect.messages]
+            host.delivered += [Deliver(*each, sharded=effect.sharded) for each in effect.messages]
         elif isinstance(effect, CountKeys):
             host.counting = (host.counting or 0) | effect.slots
         elif isinstance(effect, Answer):
@@ -462,12 +487,39 @@ class Cluster:
         if (host.name, there) in self.cuts or (there, host.name) in self.cuts:
             return  # the SYN or its answer is dropped: the dial hangs
         if target is None or target.machine is None or dial.port != BUS_PORT:
-            self._at(self._wire(), self._inform, host, life, LinkLost(dial.link))
+            self._work_at(self._wire(), host, self._inform, host, life, LinkLost(dial.link))
             return
         target.accepted += 1
         link = Link(host.name, dial.link, target.name, -target.accepted)
         host.links[link.dialled] = target.links[link.accepted] = link
-        self._at(self._wire(), self._inform, host, life, LinkUp(dial.link))
+        self._work_at(self._wire(), host, self._shake_hands, link, host, LinkAccepted(dial.link))
+
+    def _shake_hands(self, link: Link, host: Host, event: LinkAccepted | LinkUp | None) -> None:
+        """One of the three steps of a handshake. The acceptor takes the second, of which its machine hears nothing."""
+        if not link.open or self._is_silent(link):
+            return
+        self.events += EVENTS_PER_HANDSHAKE * (host.processor is not None and type(event) is not LinkAccepted)
+        if event is not None:
+            self._inform(host, host.lives, event)
+        if type(event) is not LinkUp:
+            other = self.hosts[link.other(host.name)[0]]
+            self._work_at(self._wire(), other, self._shake_hands, link, other, None if event else LinkUp(link.dialled))
+
+    def _is_silent(self, link: Link) -> bool:
+        ends = link.dialler, link.acceptor
+        return link in self.dead_links or ends in self.cuts or ends[::-1] in self.cuts
+
+    def _probe_links(self) -> None:
+        """Do each second what the firewall and the kernels do."""
+        self._at(self.now + 1, self._probe_links)
+        for host in self.hosts.values() if self.cuts or self.dead_links or self.firewall_seconds < inf else ():
+            timeout = host.settings.node_timeout
+            for number, link in list(host.links.items()):
+                if min(self.now - max(link.latest.values(), default=self.now), timeout) > self.firewall_seconds:
+                    self.dead_links.add(link)
+                if number > 0 and self._is_silent(link) and link.note_silence(self.now) >= timeout + _PROBE_SECONDS:
+                    self._close(host, number)
+                    self._inform(host, host.lives, LinkLost(number))
 
     def _send(self, host: Host, send: Send) -> None:
         self.messages += 1
@@ -479,14 +531,31 @@ class Cluster:
         link = host.links.get(send.link)
         if link is None:
             return
-        there, number = link.other(host.name)
-        is_lost = (host.name, there) in self.cuts or (self.loss and self.rng.random() < self.loss)
+        there, _ = link.other(host.name)
+        is_lost = (
+            (host.name, there) in self.cuts or link in self.dead_links or (self.loss and self.rng.random() < self.loss)
+        )
         if is_lost or (self.drops is not None and self.drops(host.name, there, send.message)):
-            self.lossy_links.add(link)
             return
-        # A link keeps the order, as TCP does.
-        when = link.latest[there] = max(self._wire(), link.latest.get(there, 0.0))
-        self._at(when, self._deliver, link, self.hosts[there], number, host.ip, send.message)
+        if self.bandwidth < inf and isinstance(send.message, Published):
+            link.busy_until = max(link.busy_until, self.now) + len(encode(send.message)) / self.bandwidth
+            self._at(link.busy_until, self._send_backlog, link, host, host.lives, send.message)
+            return
+        link.header = send.message.header if send.link > 0 else link.header
+        queued_until = min(link.busy_until, self.now + _BUFFERED_BYTES / self.bandwidth) if send.link > 0 else 0.0
+        self._carry(link, host, send.link, send.message, max(self._wire(), queued_until))
+
+    def _send_backlog(self, link: Link, host: Host, life: int, message: Published) -> None:
+        if not link.open:
+            self._inform(host, life, Dropped(count_published(message)))
+        elif not self._is_silent(link):
+            self._carry(link, host, link.dialled, replace(message, header=link.header or message.header), self._wire())
+
+    def _carry(self, link: Link, host: Host, end: int, message: Message, earliest: float) -> None:
+        """A link keeps the order, as TCP does. Both of its ends can be at one node."""
+        there, number = (link.acceptor, link.accepted) if end > 0 else (link.dialler, link.dialled)
+        when = link.latest[there] = max(earliest, link.latest.get(there, 0.0))
+        self._work_at(when, self.hosts[there], self._deliver, link, self.hosts[there], number, host.ip, message)
 
     def _deliver(self, link: Link, host: Host, number: int, peer_ip: str, message: Message) -> None:
         if link.open and host.machine is not None:
@@ -506,8 +575,10 @@ class Cluster:
         there, other_number = link.other(host.name)
         other = self.hosts[there]
         other.links.pop(other_number, None)
-        if (host.name, there) not in self.cuts:
-            self._at(self._wire(), self._inform, other, other.lives, LinkLost(other_number))
+        is_hidden = (host.name, there) in self.cuts or link in self.dead_links
+        self.dead_links.discard(link)
+        when = self._wire() + is_hidden * (other.settings.node_timeout + _PROBE_SECONDS)
+        self._work_at(when, other, self._inform, other, other.lives, LinkLost(other_number))
 
     # Data -----------------------------------------------------------------------------------------------------------
 

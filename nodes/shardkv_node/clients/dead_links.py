@@ -1,12 +1,13 @@
 """Finds a connection to another node that has died silently, for example because a firewall has forgotten it.
 
-The bus and replication know when an answer is due. A forwarded or relayed request may block for any time, so such a
+A forwarded or relayed request may block for any time, and many links of the bus are idle for good. So such a
 connection is judged by the answers of the other host's TCP, which come however busy the node there is.
 """
 
 from __future__ import annotations
 
 import socket
+from contextlib import suppress
 from math import ceil
 from typing import TYPE_CHECKING, Final
 
@@ -16,6 +17,8 @@ if TYPE_CHECKING:
     from trio.socket import SocketType
 
     from shardkv.config import Config
+
+    from .polled import Polled
 
 #: An idle connection ends after this many unanswered probes, one a second. Fewer would be lost by chance.
 _PROBES: Final = 4
@@ -29,9 +32,18 @@ def patience_of(config: Config) -> float:
     return max(config.cluster_node_timeout / 2000, _LEAST_PATIENCE)
 
 
-def probe_when_idle(sock: socket.socket | SocketType, config: Config) -> None:
+def probe_when_idle(sock: Polled | SocketType, config: Config) -> None:
     """Have the kernel probe a connection that is idle for a node timeout, and end it if there is no answer."""
     idle = min(ceil(config.cluster_node_timeout / 1000) or 1, _LONGEST_IDLE_SECONDS)
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for option, value in ((TCP_KEEPIDLE, idle), (socket.TCP_KEEPINTVL, 1), (socket.TCP_KEEPCNT, _PROBES)):
         sock.setsockopt(socket.IPPROTO_TCP, option, value)
+
+
+def end_when_dead(sock: Polled, config: Config) -> None:
+    """The same, and on Linux end the connection just as soon if data are not acknowledged, which stops the probes."""
+    probe_when_idle(sock, config)
+    if option := getattr(socket, "TCP_USER_TIMEOUT", 0):
+        idle_ms = min(config.cluster_node_timeout, 1000 * _LONGEST_IDLE_SECONDS)
+        with suppress(OSError):  # Some sandboxes and emulators lack it.
+            sock.setsockopt(socket.IPPROTO_TCP, option, idle_ms + 1000 * _PROBES)

@@ -3,6 +3,9 @@
 The cluster machine decides when to connect and disconnect (see ``shardkv.cluster.effects``). This module protects the
 node from its peers: handshakes time out, inbound links are limited, buffers are bounded in both directions, and invalid
 input closes the link, is counted and logs one line.
+
+Published messages wait in a backlog of their own, which all other messages overtake. The sockets have small buffers, so
+that little of it is ever ahead of a lease. While a backlog is long, publishers wait (``is_congested``).
 """
 
 from __future__ import annotations
@@ -11,27 +14,32 @@ import os
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import ExitStack, closing, suppress
 from functools import partial
-from ipaddress import ip_address
-from socket import IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_NODELAY, socket
+from socket import IPPROTO_TCP, SO_RCVBUF, SO_SNDBUF, SOL_SOCKET, TCP_NODELAY, socket
 
 import trio
 
 from shardkv.cluster.bus.handshake import NONCE_SIZE, SEAL_OVERHEAD, Handshake, Role
 from shardkv.cluster.bus.headers import FIRST_VERSION, LinkDecoder, pack_after
-from shardkv.cluster.bus.messages import COUNTER_NAMES, Header, Message, Publish, PublishPart, PublishShard
-from shardkv.cluster.bus.wire import HEADER, FrameReader, frame, length
+from shardkv.cluster.bus.messages import (
+    COUNTER_NAMES,
+    Header,
+    Message,
+    Published,
+    count_published,
+)
+from shardkv.cluster.bus.wire import FrameReader
 from shardkv.cluster.effects import Connect, Level
-from shardkv.cluster.events import Event, LinkAccepted, LinkId, LinkLost, LinkUp, LinkWorks, Received
+from shardkv.cluster.events import Dropped, Event, LinkAccepted, LinkId, LinkLost, LinkUp, Received
+from shardkv.cluster.timing import SLOW_ANSWER
 
 from ..clients.polled import Polled, receive, send_all
 from ..clients.readers import read_until
 from ..clients.tls import Tls
-from ..platforms import seconds_unanswered
 from ..process.faults import start_unless_stopping
-from .bus_links import SENDBUF_CEILING, TOGETHER, BusLimits, BusStatistics, Link, by_peer
+from .bus_links import LONG_BACKLOG, SENDBUF_CEILING, SOCKET_BUFFER, BusLimits, BusStatistics, Link, by_peer
 from .dialling import dial, unwrapped
 
-RECEIVE_SIZE = 16 * 1024  # per turn, so that a flood on one link cannot stall clients
+RECEIVE_SIZE = 64 * 1024  # per turn, so that a flood on one link cannot stall clients
 _GATHERED_BYTES = 8 * 1024  # per link
 QUIET = 10.0  # seconds before the same warning about the same address is logged again
 WARNINGS_MAX = 256  # warnings remembered for that
@@ -53,16 +61,19 @@ class Bus:
         nonce: Callable[[int], bytes] = os.urandom,
         tls: Callable[[], Tls | None] = lambda: None,
         after_messages: Callable[[], None] = lambda: None,
+        keep_alive: Callable[[Polled], None] = lambda sock: None,
     ) -> None:
         """``deliver`` receives link events (``ClusterDriver.submit``). ``clock``: seconds since the epoch. ``secret``:
         empty for none; then new links prove one of the current ``passwords``. ``source``: an optional local address to
         connect from. ``nonce(n)`` returns n random bytes. ``tls``: the current TLS setup for new links, if any.
-        ``after_messages`` is called when the messages of one read have been delivered.
+        ``after_messages`` is called when the messages of one read have been delivered. ``keep_alive`` sets up the
+        kernel's probes of a new link.
         """
         self.limits = limits or BusLimits()
         self.unreachable: frozenset[str] = frozenset()  #: the nodes that DEBUG PARTITION has cut off
         self._deliver = deliver
         self._after_messages = after_messages
+        self._keep_alive = keep_alive
         self._log = log
         self._clock = clock
         self._secret, self._accepted_secret = secret, b""
@@ -109,20 +120,15 @@ class Bus:
             link.dropped = True
             link.scope.cancel()
 
-    def probe(self, number: LinkId) -> None:
-        """Report ``LinkWorks`` if the other host's TCP acknowledges what is sent on a link."""
-        link = self._links.get(number)
-        if link is None or link.sock is None or link.node in self.unreachable:
-            return
-        if not seconds_unanswered(link.sock.fileno()):
-            self._deliver(LinkWorks(number))
-
     def send(self, number: LinkId, message: Message) -> None:
         """Queues a message. Dropped if the link isn't there; a link whose queue would overflow is closed."""
         link = self._links.get(number)
+        published = count_published(message) if isinstance(message, Published) else None
         if link is None or not link.ready or link.node in self.unreachable:
+            self._report_dropped(published)
             return
-        last = None if _is_large(message) else link.last_header  # All links share the payload of a large message.
+        # A published message may be overtaken, so it refers to the header before it in place of its own.
+        last = link.last_header if published is None or link.last_header is None else message.header
         if message is not self._packed[0] or last is not self._packed[1]:  # a broadcast repeats
             try:
                 self._packed = message, last, pack_after(message, last)
@@ -131,12 +137,10 @@ class Bus:
                 self._log("warning", f"A cluster bus message was not sent: {why}")
                 return
         payload = self._packed[2]
-        if link.shortens_headers:
+        if link.shortens_headers and published is None:
             link.last_header = message.header
-        if link.sealer is not None:
-            payload = link.sealer.seal(payload)
-        size = HEADER + len(payload)
-        if link.queued + size > (self.limits.sendbuf or SENDBUF_CEILING):
+        link.add(payload, published)
+        if link.queued > (self.limits.sendbuf or SENDBUF_CEILING):
             self.sendbuf_exceeded += 1
             self._log(
                 "warning",
@@ -145,9 +149,6 @@ class Bus:
             del self._links[number]
             link.scope.cancel()
             return
-        # A large payload is the same object on every link.
-        link.queue += [frame(payload)] if size <= TOGETHER else [length(payload), payload]
-        link.queued += size
         self._sent[COUNTER_NAMES[type(message)]] += 1
         if self._gathered is None or link.queued > _GATHERED_BYTES or self.limits.sendbuf:
             self._flush(link)
@@ -169,7 +170,8 @@ class Bus:
         """Send a short queue at once, because a writing task costs more than the system call."""
         if link.sock is None or link.nursery is None or link in self._writing or not link.queued:
             return
-        if link.queued <= TOGETHER:
+        link.moved_at = self._clock()
+        if link.queued <= SOCKET_BUFFER:
             data = link.next()
             try:
                 sent = link.sock.send(data)
@@ -179,7 +181,8 @@ class Bus:
             self._bytes_sent += sent
             if not link.queued:
                 return
-            link.queue.append(data[sent:])
+            if sent < len(data):
+                link.queue.appendleft(data[sent:])
         self._writing.add(link)
         link.nursery.start_soon(self._write, link, link.sock)
 
@@ -189,6 +192,19 @@ class Bus:
         for link in self._links.values():
             if link.secret not in (b"", secret, accepted):
                 link.scope.cancel()
+
+    def renew_keep_alive(self) -> None:
+        """Call ``keep_alive`` again for the established links, because the node timeout has changed."""
+        for sock in filter(None, (link.sock for link in self._ready)):
+            with suppress(OSError):  # The link is about to end.
+                self._keep_alive(sock)
+
+    def is_congested(self) -> bool:
+        """Whether publishers should wait. They do not wait for a link that stands still, whose peer may have failed."""
+        most = min(self.limits.sendbuf // 2 or LONG_BACKLOG, LONG_BACKLOG) if self._writing else 0
+        return bool(most) and any(
+            link.queued > most and self._clock() < link.moved_at + SLOW_ANSWER for link in self._writing
+        )
 
     def totals(self) -> tuple[int, int]:
         """Return the number of established links, and the bytes that are queued on them."""
@@ -228,11 +244,11 @@ class Bus:
         self._ended(link)
 
     async def _connected(self, link: Link, ip: str, port: int) -> Polled | None:
-        """A connection, or None. Only numeric addresses: gossip must not trigger DNS lookups."""
+        """A connection, or None. ``ip`` is a host name if the peer announces one."""
         try:
-            if not 0 < port < 65536:
-                raise ValueError("no port")
-            sock = unwrapped(await dial(self._source(), str(ip_address(ip)), port))
+            if not ip or not 0 < port < 65536:
+                raise ValueError("no address")
+            sock = unwrapped(await dial(self._source(), ip, port))
             self._deliver(LinkAccepted(link.number))
             return sock if (tls := self._tls()) is None else await self._in_turn(tls.enter, sock)
         except (OSError, ValueError) as why:
@@ -243,8 +259,13 @@ class Bus:
         if self._links.get(link.number) is link:
             del self._links[link.number]
         self._writing.discard(link)
+        self._report_dropped(sum(count for _, count in link.backlog))
         if not link.dropped:
             self._deliver(LinkLost(link.number))
+
+    def _report_dropped(self, count: int | None) -> None:
+        if count:
+            self._deliver(Dropped(count))
 
     # ---------------------------------------------------------------- inbound links
 
@@ -320,7 +341,9 @@ class Bus:
             try:
                 link.peer_ip = _plain_ip(sock.getpeername()[0])
                 link.local_ip = _plain_ip(sock.getsockname()[0])
-                sock.setsockopt(SOL_SOCKET, SO_KEEPALIVE, 1)
+                self._keep_alive(sock)
+                sock.setsockopt(SOL_SOCKET, SO_SNDBUF, SOCKET_BUFFER)
+                sock.setsockopt(SOL_SOCKET, SO_RCVBUF, SOCKET_BUFFER)
                 sock.setsockopt(IPPROTO_TCP, TCP_NODELAY, 1)
                 await send_all(sock, handshake.start())
                 while handshake.agreed is None and handshake.fault is None:
@@ -391,14 +414,14 @@ class Bus:
             self._deliver(Received(link.number, message, link.peer_ip, link.local_ip, link.credential))
 
     async def _write(self, link: Link, sock: Polled) -> None:
-        while link.queue:
+        while link.queued:
             data = link.next()
             try:
                 await send_all(sock, data)
             except OSError:
                 link.scope.cancel()
                 return
-            link.queued -= len(data)
+            link.queued, link.moved_at = link.queued - len(data), self._clock()
             self._bytes_sent += len(data)
             await trio.lowlevel.checkpoint()
         self._writing.discard(link)
@@ -414,12 +437,6 @@ class Bus:
         self._tellings.pop(line, None)
         self._tellings[line] = now
         self._log(level, line)
-
-
-def _is_large(message: Message) -> bool:
-    if type(message) is Publish or type(message) is PublishShard:
-        return len(message.payload) > TOGETHER
-    return type(message) is PublishPart
 
 
 def _plain_ip(ip: str) -> str:

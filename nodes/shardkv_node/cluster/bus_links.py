@@ -8,11 +8,12 @@ from typing import TYPE_CHECKING
 
 import trio
 
-from shardkv.cluster.bus.handshake import Sealer
+from shardkv.cluster.bus.handshake import SEAL_OVERHEAD, Sealer
 from shardkv.cluster.bus.messages import Header
-from shardkv.cluster.bus.wire import FrameReader
+from shardkv.cluster.bus.wire import HEADER, FrameReader, frame
 from shardkv.cluster.describe import LinkRecord
 from shardkv.cluster.events import Credential, LinkId
+from shardkv.cluster.timing import LONGEST_HANDSHAKE
 
 if TYPE_CHECKING:
     from ..clients.polled import Polled
@@ -24,6 +25,12 @@ SENDBUF_CEILING = 1024 * 1024 * 1024
 # Messages are coalesced into sends of up to this many bytes. Larger ones are sent uncopied.
 TOGETHER = 64 * 1024
 
+# The kernel's buffer at each end of a link, in bytes. What is in there cannot be overtaken.
+SOCKET_BUFFER = 128 * 1024
+
+# Publishers wait while more bytes than this are queued on a link.
+LONG_BACKLOG = 4 * 1024 * 1024
+
 
 @dataclass(frozen=True, slots=True)
 class BusLimits:
@@ -33,7 +40,7 @@ class BusLimits:
     """Established inbound links: one per peer, and a second while it reconnects."""
     strangers: int = 128
     """Inbound links in handshake. Beyond this the oldest is closed; a real node needs milliseconds."""
-    setup_timeout: float = 30.0
+    setup_timeout: float = LONGEST_HANDSHAKE
     """From the start of a connect, or the accept, to the end of the handshake. When a hundred nodes on one host
     connect to each other, that takes many seconds."""
     sendbuf: int = 0
@@ -84,7 +91,9 @@ class Link:
     credential: Credential = Credential.NOT_NEEDED
     secret: bytes = field(default=b"", repr=False)  # the one that was proven, if any
     queue: deque[bytes] = field(default_factory=deque)
-    queued: int = 0  # bytes in the queue and in the send under way
+    backlog: deque[tuple[bytes, int]] = field(default_factory=deque)  # payloads, each with its ``count_published``
+    queued: int = 0  # bytes in both, and in the send under way
+    moved_at: float = 0.0  # when a send last began or ended
     nursery: trio.Nursery | None = None  # for the task that waits while the socket is full
     reader: FrameReader | None = None
     shortens_headers: bool = False
@@ -92,8 +101,23 @@ class Link:
     peer_ip: str = ""
     local_ip: str = ""
 
+    def add(self, payload: bytes, published: int | None) -> None:
+        """Queue a payload. One with published messages goes to the backlog, where all links share its memory."""
+        self.queued += HEADER + len(payload) + (0 if self.sealer is None else SEAL_OVERHEAD)
+        if published is None:
+            self.queue.append(self._frame(payload))
+        else:
+            self.backlog.append((payload, published))
+
+    def _frame(self, payload: bytes) -> bytes:
+        return frame(payload if self.sealer is None else self.sealer.seal(payload))
+
     def next(self) -> bytes:
-        """The next bytes to send from a non-empty queue."""
+        """The next bytes to send, of which there must be some."""
+        room = 0 if self.queue else TOGETHER
+        while self.backlog and room > 0:
+            self.queue.append(self._frame(self.backlog.popleft()[0]))
+            room -= len(self.queue[-1])
         first = self.queue.popleft()
         size, batch = len(first), [first]
         while self.queue and size + len(self.queue[0]) <= TOGETHER:

@@ -41,7 +41,9 @@ from shardkv.engine.unanswered import unanswered
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 from shardkv.state.client_pause import FOREVER, Reason
+from shardkv.state.ports import CONGESTED
 
+from ..clients.dead_links import end_when_dead
 from ..clients.listeners import listen_tcp
 from ..clients.reactor import Reactor
 from ..disk.durable_files import FileLock
@@ -72,6 +74,7 @@ from .routes import apply_routes
 from .settings import settings_of
 from .slow_requests import SlowRequests
 from .startup import first_view, lock_nodes_file
+from .waiting_publishers import WaitingPublishers
 
 if TYPE_CHECKING:
     from shardkv.config import Config
@@ -151,6 +154,7 @@ class ClusterNode:
         self.bus = Bus(
             deliver=self._deliver,
             after_messages=self._send_replies,
+            keep_alive=lambda sock: end_when_dead(sock, self._config),
             log=self._log,
             clock=self._clock,
             secret=secret,
@@ -180,6 +184,7 @@ class ClusterNode:
             stagger=self._stagger,
         )
         self._published = PublishBatches(self.driver.order, self._clock)
+        self._publishers = WaitingPublishers(self.bus.is_congested, self.flush_woken)
         self._lease = EngineLease(self._engine, self.machine, self._clock, self.driver.submit)
         self._slot_states = SlotStateStream(self._engine, self.machine)
         self._engine.replication.downstream.copies_changed = self._report_progress_soon
@@ -282,6 +287,7 @@ class ClusterNode:
             nursery.start_soon(repeat, PROGRESS_SECONDS, self._report_progress)
             nursery.start_soon(self._report_progress_often)
             nursery.start_soon(self._published.run)
+            nursery.start_soon(self._publishers.run)
             nursery.start_soon(self._jobs.run)
             nursery.start_soon(self._imports.run)
             nursery.start_soon(self.hidden.run)
@@ -482,6 +488,8 @@ class ClusterNode:
             self._reconfigure()
             self._lease.renew()
             self._route(self.view)
+        if "cluster-node-timeout" in names:
+            self.bus.renew_keep_alive()
         if "tls-replication" in names and self._engine.readiness.is_replica and self.view.me.primary:
             self._follow(self.view.me.primary)
 
@@ -491,7 +499,7 @@ class ClusterNode:
         """Execute a CLUSTER command that changes state and return its reply."""
         if type(order) is SendPublish:
             self._published.add(order)
-            return OK
+            return CONGESTED if self.bus.is_congested() else OK
         was_replica = self.machine.view.me.is_replica
         bus_effects = self.driver.bus_effects
         self._ordering = True
@@ -530,6 +538,10 @@ class ClusterNode:
 
     def when_persisted(self, callback: Callable[[], None]) -> None:
         self._awaiting.append(callback)
+
+    def when_uncongested(self, callback: Callable[[], None]) -> None:
+        """See ``ClusterPort``."""
+        self._publishers.add(callback)
 
     def when_taken(self, slots: int, callback: Callable[[], None]) -> None:
         """See ``ClusterPort``."""

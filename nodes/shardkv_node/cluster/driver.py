@@ -31,7 +31,6 @@ from shardkv.cluster.effects import (
     Level,
     Log,
     PauseWrites,
-    ProbeLink,
     Resolve,
     Route,
     Send,
@@ -67,9 +66,6 @@ class Links(Protocol):
 
     def disconnect(self, number: LinkId) -> None:
         """Closes a link."""
-
-    def probe(self, number: LinkId) -> None:
-        """Reports ``LinkWorks`` if that is so."""
 
     def send(self, number: LinkId, message: Message) -> None:
         """Queues a message."""
@@ -201,15 +197,13 @@ class ClusterDriver:
                 self._publish(effect.channel, effect.payload, effect.sharded)
             case DeliverBatch():
                 for channel, payload in effect.messages:
-                    self._publish(channel, payload, False)
+                    self._publish(channel, payload, effect.sharded)
             case Connect():
                 self.bus_effects += 1
                 self._bus.connect(effect)
             case Disconnect(link):
                 self.bus_effects += 1
                 self._bus.disconnect(link)
-            case ProbeLink(link):
-                self._bus.probe(link)
             case Route(view):
                 self._route(view)
             case Follow(primary):

@@ -79,6 +79,6 @@ class Following:
             return True
         if readiness.pausing.until is not None or readiness.disk_fault is not None:
             return False  # this replica lags for a reason of its own
-        timeout = machine.settings.node_timeout + machine.extra_time_after(now - link.last_io)
+        timeout = machine.settings.node_timeout + machine.lateness
         heard_at = now - machine.silence_of(primary.id)
         return self._silences.finds_dead(link, now, timeout, is_behind=mine < theirs, heard_at=heard_at)

@@ -1,4 +1,4 @@
-"""Gathers the messages of a burst of PUBLISH commands, because waking a peer costs it far more than a message does."""
+"""Gathers the messages of a burst of PUBLISH or SPUBLISH, because waking a peer costs it far more than a message."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ DELAY_PER_SENDING: Final = 3
 LONGEST_DELAY: Final = 0.05
 #: So many messages are sent singly before that.
 SINGLE_MESSAGES: Final = 4
-_BATCH_BYTES: Final = 16 * 1024
-_MESSAGE_OVERHEAD: Final = 16
+_BATCH_BYTES: Final = 60 * 1024
+_MESSAGE_OVERHEAD: Final = 64
 
 
 class PublishBatches:
@@ -32,6 +32,7 @@ class PublishBatches:
         self._counted_at = 0.0
         self._messages: list[tuple[bytes, bytes]] = []
         self._size = 0
+        self._are_sharded = False
         self._delay = BURST_SECONDS
 
     async def run(self) -> None:
@@ -43,10 +44,13 @@ class PublishBatches:
         now, size = self._clock(), len(order.channel) + len(order.payload) + _MESSAGE_OVERHEAD
         recent = max(self._recent - (now - self._counted_at) / self._delay, 0.0)
         self._recent, self._counted_at = min(recent + 1, 2 * SINGLE_MESSAGES), now
-        if order.sharded or size > _BATCH_BYTES or recent <= SINGLE_MESSAGES - 1:
+        if size > _BATCH_BYTES or recent <= SINGLE_MESSAGES - 1:
             self.flush()
             self._send_timed(order)
             return
+        if order.sharded != self._are_sharded:
+            self.flush()
+            self._are_sharded = order.sharded
         if not self._messages:
             self._alarm.set(min(self._delay * self._recent / SINGLE_MESSAGES, LONGEST_DELAY))
         self._messages.append((order.channel, order.payload))
@@ -58,7 +62,7 @@ class PublishBatches:
         """Send the messages that wait."""
         if self._messages:
             messages, self._messages, self._size = self._messages, [], 0
-            self._send_timed(SendPublishBatch(tuple(messages)))
+            self._send_timed(SendPublishBatch(tuple(messages), self._are_sharded))
 
     def _send_timed(self, order: SendPublish | SendPublishBatch) -> None:
         began = self._clock()

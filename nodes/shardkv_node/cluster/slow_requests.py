@@ -10,7 +10,8 @@ import secrets
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
-from shardkv.cluster.busy import HINT_INTERVAL, MAGIC, VALUE_SIZE, make_chain
+from shardkv.cluster.busy import MAGIC, VALUE_SIZE, make_chain
+from shardkv.cluster.timing import HINT_INTERVAL
 from shardkv.extensions import is_compiled
 
 from ..process.clock import stopwatch

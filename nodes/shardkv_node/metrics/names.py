@@ -132,6 +132,7 @@ GAUGES: Final = {
     "sync_partial_ok": "replica_partial_resync_accepted",
     "sync_partial_err": "replica_partial_resync_denied",
     "cluster_enabled": "cluster_enabled",
+    "cluster_lateness_ms": "cluster_lateness_ms",
     "cross_shard_waiters": "cross_shard_waiters",
     "cross_shard_locked_keys": "cross_shard_locked_keys",
     "cross_shard_oldest_lock_ms": "cross_shard_oldest_lock_milliseconds",
@@ -177,6 +178,7 @@ COUNTERS: Final = {
     "cross_shard_conflicts": "cross_shard_conflicts_total",
     "cross_shard_recoveries": "cross_shard_recoveries_total",
     "cross_shard_losses": "cross_shard_losses_total",
+    "cluster_dropped_messages": "cluster_dropped_messages_total",
     "cluster_stats_messages_sent": "cluster_messages_sent_total",
     "cluster_stats_messages_received": "cluster_messages_received_total",
 }

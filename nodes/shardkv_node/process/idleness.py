@@ -31,7 +31,7 @@ def _has_deadlines(engine: Engine) -> bool:
     is_unlinked = engine.readiness.is_replica and not replication.linked
     return bool(
         (cluster is not None and not cluster.machine.steady)
-        or (is_unlinked and (cluster is None or not cluster.machine.is_short_of_cpu))
+        or is_unlinked
         or any(replica.phase is not Phase.ONLINE for replica in replication.primary.replicas.values())
         or engine.config.repl_ping_replica_period < _RELAXED_PING_SECONDS
         or (engine.config.min_replicas_to_write and replication.primary.replicas and not replication.quorum_acks.waits)

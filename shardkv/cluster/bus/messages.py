@@ -180,10 +180,11 @@ class Publish:
 
 @dataclass(frozen=True, slots=True)
 class PublishBatch:
-    """The channels and payloads of several PUBLISH commands. Versions before 0.8.0 get each in a ``Publish``."""
+    """The channels and payloads of several PUBLISH or SPUBLISH commands. Versions before 0.9.0 get each singly."""
 
     header: Header
     messages: tuple[tuple[bytes, bytes], ...]
+    sharded: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -351,6 +352,8 @@ class VotersRequest:
 
     header: Header
     epoch: int
+    records: tuple[tuple[str, InSync], ...] | None = None
+    """The record of each shard, once the sender has gathered those of a majority. The receiver must store them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -361,6 +364,10 @@ class VotersAck:
     header: Header
     epoch: int
     recorded: bool
+    records: tuple[tuple[str, InSync], ...] | None = None
+    """In a confirmation, the sender's record of each shard. Versions before 0.9.0 do not send it."""
+    has_stored: bool = False
+    """The records of the request are on the sender's disk."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -400,6 +407,9 @@ class OfferOutcome:
     between: tuple[str, str] | None = None
     """The first sender and the last receiver, if a third node passes the message on."""
 
+
+Published: TypeAlias = Publish | PublishShard | PublishBatch | PublishPart
+"""The messages that carry clients' data."""
 
 Message: TypeAlias = (
     Ping
@@ -491,6 +501,13 @@ COUNTER_NAMES: Final[dict[type, str]] = {
     PublishBatch: "publish-batch",
 }
 """The names under which CLUSTER INFO counts messages, in its order."""
+
+
+def count_published(message: Published) -> int:
+    """Return how many PUBLISH or SPUBLISH commands a message completes."""
+    if isinstance(message, PublishPart):
+        return int(message.at + len(message.piece) == message.size)
+    return len(message.messages) if isinstance(message, PublishBatch) else 1
 
 
 def needs_current_offset(message: Message) -> bool:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from ..nodes import BITMAP_BYTES, MASTER, SLAVE, SLOTS, Leader
 from ..summary import SUMMARY_BYTES
-from ..voters.records import NO_LIST, VOTERS_MAX, VoterList
+from ..voters.records import ALL_NODES, NO_LIST, VOTERS, VOTERS_MAX, VoterList
 
 if TYPE_CHECKING:
     from .messages import GossipEntry, Header
@@ -44,6 +44,7 @@ def valid_voters(voters: VoterList, current_epoch: int) -> bool:
     return voters == NO_LIST or (
         0 < voters.epoch <= current_epoch
         and voters.step in (0, 1)
+        and ALL_NODES <= voters.acceptors <= VOTERS
         and 0 < len(voters.ids) <= VOTERS_MAX
         and all(map(valid_id, voters.ids))
         and list(voters.ids) == sorted(set(voters.ids))

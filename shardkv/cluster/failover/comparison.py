@@ -20,7 +20,9 @@ from ..bus.messages import StepAside
 from ..nodes import FAIL, FAILING, NOFAILOVER, NodeId
 from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, is_member
+from ..quorum.leading import ask_acceptors
 from ..retries import next_attempt
+from ..timing import INSIST, QUICK_ANSWER, SILENCE, TAKEOVER_PATIENCE
 from .position import Position
 from .resignation import ask_member_to_take_over
 from .state import Comparison
@@ -28,16 +30,9 @@ from .state import Comparison
 if TYPE_CHECKING:
     from ..core import Core
 
-_PATIENCE = 5
-"""How many node timeouts a primary without an in-sync set waits for a better replica to take over. Only the time in
-which an election is possible counts."""
-_CALL_SECONDS = 0.2
-"""For how long a replica may stand for election after it has last found that it has the most data."""
-_INSIST_EVERY = 0.5
-
 
 def compare(core: Core) -> None:
-    """Begin, advance or end the comparison. Called after every event."""
+    """Begin, advance or end the comparison."""
     core.comparison.due = inf
     if not core.needs_lease:
         if core.comparison.pending:
@@ -85,7 +80,7 @@ def _end(core: Core) -> None:
 
 
 def _has_waited_in_vain(core: Core) -> bool:
-    patience = _PATIENCE * core.settings.node_timeout
+    patience = TAKEOVER_PATIENCE * core.settings.node_timeout
     return guarding_set(core) is None and core.now >= core.comparison.electable_since + patience
 
 
@@ -98,11 +93,11 @@ def _compare_without_primary(core: Core) -> None:
     set without hearing so, or it may have the most data of a set that the primary was not in."""
     _ask_for_copies(core)
     if _survey(core) == ([], None) and not core.data.loading:
-        core.election.call(core.now + _CALL_SECONDS)
+        core.election.call(core.now + QUICK_ANSWER)
 
 
 def _ask_for_copies(core: Core) -> None:
-    """Ask all nodes for their copy IDs, and whether they know a newer in-sync set. When the set changes, the earlier
+    """Ask the nodes for their copy IDs, and whether they know a newer in-sync set. When the set changes, the earlier
     answers are discarded."""
     comparison, noted, question = core.comparison, guarding_set(core), evidence(core)
     if noted is None or question is None:
@@ -112,7 +107,7 @@ def _ask_for_copies(core: Core) -> None:
         comparison.asked_since = comparison.ask_at = core.now
     if core.now >= comparison.ask_at:
         comparison.ask_at = next_attempt(core, comparison.asked_since)
-        core.broadcast(question)
+        ask_acceptors(core, question, *(copy.node for copy in noted.copies))
     comparison.due = comparison.ask_at
 
 
@@ -208,7 +203,7 @@ def _has_more(core: Core, peer: Peer) -> bool:
 def _step_aside(core: Core, peer: Peer) -> None:
     comparison = core.comparison
     if core.now >= comparison.insist_at and peer.links.outbound is not None and peer.links.is_up:
-        comparison.insist_at = core.now + _INSIST_EVERY
+        comparison.insist_at = core.now + INSIST
         core.log(
             "warning",
             f"Replica {peer.id} has more data than I could restore (offset {_position(peer).offset}, "
@@ -222,12 +217,12 @@ def _step_aside(core: Core, peer: Peer) -> None:
 def _step_aside_through_replicas(core: Core) -> None:
     """Have the replicas ask the members of the set that this node cannot reach. Each gets a turn of a node timeout."""
     comparison, members, timeout = core.comparison, _other_members(core), core.settings.node_timeout
-    waited = core.now - comparison.asked_since - timeout / 2
+    waited = core.now - comparison.asked_since - timeout * SILENCE
     if waited < 0 or core.now < comparison.insist_at:
         return
     mates = [node for node in core.view.shard_mates if not node.flags & FAIL]
     heard = [core.peers[node.id] for node in mates if node.id in comparison.copy_ids]
     electable = (node.id for node in mates if node.id in members and not node.flags & NOFAILOVER)
     if heard and (silent := sorted(node for node in electable if node not in comparison.copy_ids)):
-        comparison.insist_at = core.now + _INSIST_EVERY
+        comparison.insist_at = core.now + INSIST
         ask_member_to_take_over(core, core.peers[silent[int(waited / timeout) % len(silent)]], heard)

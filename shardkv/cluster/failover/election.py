@@ -12,8 +12,7 @@ winner's config epoch, and makes it the shard's leader (``leaders.py``). These r
 - A candidate does not wait for a fixed time. In Redis it waits half a second or more, so that the FAIL message can
   spread and the other replicas can report their offsets. Here the candidate sends FAIL ahead of its vote request on the
   same links, and replicas exchange their offsets as soon as their primary is silent (``primary_watch``). A candidate
-  waits only ``RANK_STEP`` for each sibling that has more data, or equal data and a smaller ID. While the
-  cluster is short of CPU (``stalls.py``), it waits longer for a sibling that it can reach.
+  waits only ``ELECTION_ROUND`` for each sibling that has more data, or equal data and a smaller ID.
 - A replica estimates how stale its data are (``replica_staleness``), and does not stand for election beyond a limit,
   which is small by default. If the shard has an in-sync set, membership in that set decides instead.
 - A vote counts for a second from the time when it was requested, and the candidate keeps asking. A voter repeats
@@ -25,13 +24,11 @@ winner's config epoch, and makes it the shard's leader (``leaders.py``). These r
   longer counts. If it were bound for longer, two siblings that have split the votes could each keep their voters and
   retry forever.
 - A voter has one vote for each shard (``voters/ballots.py``), so the replicas of several failed primaries are elected
-  side by side. They choose different epochs. While a voter runs a version before 0.8.0, which has one vote for all
-  shards, they stand in the order of their primaries' IDs instead.
+  side by side. They choose different epochs.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -43,9 +40,10 @@ from ..migration.succession import inherit_slots, slot_state_of_shard
 from ..nodes import FAIL, FAILING, MASTER, NOFAILOVER, Leader, Node, NodeId
 from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, may_stand, reason_to_refuse
-from ..retries import is_backlogged, next_attempt
+from ..retries import next_attempt
 from ..slot_claims import announce, outranking_owner
-from ..stalls import delay_of_wait, extra_patience
+from ..timing import ELECTION_ROUND, LOG_INTERVAL, LONGEST_VOTE_LIFE, QUICK_ANSWER, SILENCE, VOTE_LIFE
+from ..voters.acceptors import acceptors
 from ..voters.ballots import ballot_refusal, cast_vote, open_vote
 from ..voters.leases import renew_lease_now
 from .state import Candidacy
@@ -54,23 +52,12 @@ from .tail import wait_for_tail
 if TYPE_CHECKING:
     from ..core import Core
 
-RANK_STEP = 0.5
-"""Seconds that a candidate waits for every sibling with more data than itself."""
-QUEUE_STEP = 0.02
-"""Seconds that a candidate waits for each other failed primary with a smaller ID. An election takes a few
-milliseconds."""
-_SHORTEST_ROUND = 0.5
-_VOTE_LIFE = 1.0
-_LONGEST_VOTE_LIFE = 16.0
-_ASK_AGAIN = 0.2
-_COMPLAIN_EVERY = 10.0
-
 
 # The candidate ------------------------------------------------------------------------------------------------------
 
 
 def campaign(core: Core) -> None:
-    """Advance the election, if one is needed. Called after every event."""
+    """Advance the election, if one is needed."""
     election, me = core.election, core.view.me
     election.due = float("inf")
     primary = core.view.nodes.get(me.primary or "")
@@ -86,9 +73,6 @@ def campaign(core: Core) -> None:
     if not candidacy.epoch:
         _reconsider(core, candidacy)
         if core.now >= candidacy.election_at:
-            if _waits_for_slow_sibling(core, candidacy):
-                election.due = core.now + _ASK_AGAIN
-                return
             if (until := wait_for_tail(core)) is not None:
                 election.due = until
                 return
@@ -139,7 +123,7 @@ def _needs_failover(core: Core, me: Node, primary: Node) -> bool:
 
 
 def _complain(core: Core, reason: str) -> None:
-    if core.now >= core.election.complained_at + _COMPLAIN_EVERY:
+    if core.now >= core.election.complained_at + LOG_INTERVAL:
         core.election.complained_at = core.now
         core.log("warning", f"Currently unable to failover: {reason}")
 
@@ -162,20 +146,17 @@ def _is_fresh(core: Core, primary: Node) -> bool:
 
 def _enter(core: Core, primary: Node) -> Candidacy:
     rank = 0 if core.manual.ordered else rank_of(core, primary.id)
-    queue = 0 if core.manual.ordered or _votes_by_shard(core) else _queue_before(core, primary.id)
-    candidacy = Candidacy(primary.id, core.now + rank * RANK_STEP + queue * QUEUE_STEP, rank)
+    candidacy = Candidacy(primary.id, core.now + rank * ELECTION_ROUND, rank)
     if rank:
-        core.log("notice", f"Start of election delayed for {rank * RANK_STEP:.1f} seconds (rank #{rank}).")
+        core.log("notice", f"Start of election delayed for {rank * ELECTION_ROUND:.1f} seconds (rank #{rank}).")
     return candidacy
 
 
 def _enter_again(core: Core, primary: Node, lost: Candidacy) -> Candidacy:
-    """Stagger the retries of competing candidates, so that the best-ranked one runs first and alone. The others wait
-    longer after each defeat, because slow voters need longer for that."""
+    """Stagger the retries of competing candidates by the life of a vote, so that the best-ranked one runs alone."""
     candidacy = _enter(core, primary)
-    candidacy.defeats, candidacy.vote_seconds = lost.defeats + 1, lost.vote_seconds
-    step = min(lost.vote_seconds * 4.0 ** min(lost.defeats, 2), _LONGEST_VOTE_LIFE)
-    candidacy.election_at += candidacy.rank * (step - RANK_STEP) + core.rng.random() * _SHORTEST_ROUND
+    candidacy.vote_seconds = lost.vote_seconds
+    candidacy.election_at = core.now + candidacy.rank * lost.vote_seconds + core.rng.random() * ELECTION_ROUND
     return candidacy
 
 
@@ -192,29 +173,15 @@ def choose_epoch(core: Core, primary: Node) -> int:
     return first + (turn - first) % view.size if view.size and _votes_by_shard(core) else first
 
 
-def _queue_before(core: Core, primary: NodeId) -> int:
-    """How many other primaries are to be replaced first."""
-    return sum(1 for node in core.view.nodes.values() if node.flags & FAIL and node.owns_slots and node.id < primary)
-
-
 def rank_of(core: Core, primary: NodeId) -> int:
-    """Return how many siblings stand for election before this replica."""
-    return sum(1 for _ in _better_siblings(core, primary))
-
-
-def _better_siblings(core: Core, primary: NodeId) -> Iterator[Peer]:
-    """Yield those with more data, or with equal data and a smaller ID. One outside the in-sync set cannot stand."""
-    mine, noted = (-core.data.offset, core.view.myself), guarding_set(core)
+    """Return how many siblings stand for election before this replica. Those have more data, or equal data and a
+    smaller ID. One outside the in-sync set cannot stand."""
+    mine, noted, rank = (-core.data.offset, core.view.myself), guarding_set(core), 0
     for node in core.view.replicas_of(primary):
         peer = core.peers.get(node.id)
         may_win = not node.flags & (FAIL | NOFAILOVER) and (noted is None or noted.names(node.id))
-        if peer is not None and may_win and (-peer.announced.offset, node.id) < mine:
-            yield peer
-
-
-def _waits_for_slow_sibling(core: Core, candidacy: Candidacy) -> bool:
-    siblings = () if core.manual.ordered else _better_siblings(core, candidacy.primary)
-    return any(core.now < candidacy.election_at + extra_patience(core, sibling) for sibling in siblings)
+        rank += peer is not None and may_win and (-peer.announced.offset, node.id) < mine
+    return rank
 
 
 def _reconsider(core: Core, candidacy: Candidacy) -> None:
@@ -225,10 +192,8 @@ def _reconsider(core: Core, candidacy: Candidacy) -> None:
         return
     rank = rank_of(core, candidacy.primary)
     if rank > candidacy.rank:
-        candidacy.election_at += (rank - candidacy.rank) * RANK_STEP
+        candidacy.election_at += (rank - candidacy.rank) * ELECTION_ROUND
         candidacy.rank = rank
-    elif candidacy.defeats and candidacy.rank and not rank:  # The sibling that it was waiting for has failed.
-        candidacy.election_at, candidacy.rank = core.now, 0
     if _voted_for_another(core, candidacy.primary, core.view.myself):
         candidacy.election_at = max(candidacy.election_at, core.peers[candidacy.primary].vote.counts_until)
 
@@ -237,14 +202,12 @@ def _become_candidate(core: Core, candidacy: Candidacy) -> None:
     candidacy.epoch = choose_epoch(core, core.view.nodes[candidacy.primary])
     candidacy.asked_at = core.now
     primary = core.peers[candidacy.primary]
-    delay = delay_of_wait(core, primary.arrivals.last_on_outbound)
-    candidacy.vote_seconds = max(candidacy.vote_seconds, min(delay, _LONGEST_VOTE_LIFE) / 2)
     core.set_view(core.view.but(current_epoch=candidacy.epoch))
     core.log("notice", f"Starting a failover election for epoch {candidacy.epoch}.")
     if core.view.nodes[primary.id].flags & FAIL and primary.pings.acked <= primary.failure.failed_at:
         # FAIL may not have reached every voter, so send it ahead of the vote request. Skip that if the primary has
         # answered since: nodes that cleared FAIL would set it again.
-        for node in core.view.voter_list.ids if core.is_large else core.peers:
+        for node in acceptors(core.view):
             core.send_to(node, Fail(core.header, primary.id))
     _request(core, candidacy)
 
@@ -252,7 +215,7 @@ def _become_candidate(core: Core, candidacy: Candidacy) -> None:
 def _request(core: Core, candidacy: Candidacy) -> None:
     """Request the votes that are missing, or will not count much longer."""
     candidacy.ask_again_at = max(
-        core.now + _ASK_AGAIN, min(next_attempt(core, candidacy.asked_at), core.now + candidacy.vote_seconds / 2)
+        core.now + QUICK_ANSWER, min(next_attempt(core, candidacy.asked_at), core.now + candidacy.vote_seconds / 2)
     )
     view, votes, seconds = core.view, candidacy.votes, candidacy.vote_seconds
     message, proof = AuthRequest(core.header, core.now, candidacy.epoch, seconds), evidence(core)
@@ -261,8 +224,6 @@ def _request(core: Core, candidacy: Candidacy) -> None:
         votes[view.myself] = core.now + seconds
     for peer in core.peers.values():
         if view.votes(view.nodes[peer.id]) and core.now >= votes.get(peer.id, 0.0) - seconds / 2:
-            if core.now > candidacy.asked_at and is_backlogged(core, peer.id):
-                continue
             if proof is not None:
                 core.send_to(peer.id, proof)
             core.send_to(peer.id, message)
@@ -274,8 +235,8 @@ def _request(core: Core, candidacy: Candidacy) -> None:
 def _is_lost(core: Core, candidacy: Candidacy) -> bool:
     """Whether this epoch cannot be won any more. Rounds are short, because siblings can split the votes. They
     grow with the life of a vote while the voters are slow."""
-    view, shortest = core.view, min(max(_SHORTEST_ROUND, core.settings.node_timeout / 2), _VOTE_LIFE)
-    if core.now < candidacy.asked_at + max(shortest, candidacy.vote_seconds - _VOTE_LIFE):
+    view, shortest = core.view, min(max(ELECTION_ROUND, core.settings.node_timeout * SILENCE), VOTE_LIFE)
+    if core.now < candidacy.asked_at + max(shortest, candidacy.vote_seconds - VOTE_LIFE):
         return False
     refused = possible = 0
     for node in filter(view.votes, view.nodes.values()):
@@ -295,7 +256,7 @@ def receive_vote(core: Core, voter: Peer, vote: AuthAck) -> None:
         return
     sent = vote.sent or candidacy.asked_at
     if core.now > sent + vote.seconds / 2:
-        candidacy.vote_seconds = max(candidacy.vote_seconds, min(2 * vote.seconds, _LONGEST_VOTE_LIFE))
+        candidacy.vote_seconds = max(candidacy.vote_seconds, min(2 * vote.seconds, LONGEST_VOTE_LIFE))
     is_current = candidacy.epoch and (vote.epoch or vote.header.current_epoch) == candidacy.epoch
     if is_current and candidacy.asked_at <= sent <= core.now:
         candidacy.votes[voter.id] = max(sent + vote.seconds, candidacy.votes.get(voter.id, 0.0))
@@ -364,7 +325,7 @@ def _vote(core: Core, request: AuthRequest) -> None:
     if (
         core.election.candidacy is not None
         and core.view.myself in core.election.candidacy.votes
-        and _is_sibling(core, candidate)
+        and _is_rival(core, candidate)
     ):
         core.election.candidacy = None  # it gives up its own election
     if primary is not None:
@@ -374,8 +335,8 @@ def _vote(core: Core, request: AuthRequest) -> None:
     cast_vote(core, candidate, request.epoch, request.header.shard_id, until if request.header.mflags & FORCEACK else 0)
 
 
-def _is_sibling(core: Core, node: NodeId) -> bool:
-    return node != core.view.myself and core.view.nodes[node].primary == core.view.me.primary
+def _is_rival(core: Core, node: NodeId) -> bool:
+    return node != core.view.myself and core.view.nodes[node].shard_id == core.view.me.shard_id
 
 
 def _refusal(core: Core, request: AuthRequest) -> str:
@@ -387,7 +348,7 @@ def _refusal(core: Core, request: AuthRequest) -> str:
     if reason := ballot_refusal(core, candidate, request.epoch, header.voters, header.shard_id):
         return reason
     last_epoch = max(header.config_epoch, view.elected_in(header.shard_id))
-    if not 0 < request.seconds <= _LONGEST_VOTE_LIFE or request.epoch <= last_epoch:
+    if not 0 < request.seconds <= LONGEST_VOTE_LIFE or request.epoch <= last_epoch:
         return "its request is invalid or out of date"
     if header.flags & MASTER:
         is_contested = has_successor(core, header) or _voted_for_another(core, candidate, candidate)

@@ -22,20 +22,12 @@ from ..quorum.durability import evidence, guarding_set, is_member
 from ..quorum.leading import take_over
 from ..quorum.selection import usable
 from ..slot_claims import announce, bump_without_consensus
+from ..timing import ELECTION_ROUND, INSIST, PAUSE_LIFE, SILENCE, STILL_PAUSED
 from ..voters.changes import drop_lost_voters
 from .election import become_primary
 
 if TYPE_CHECKING:
     from ..core import Core
-
-_PAUSE_LIFE = 2
-"""How many failover timeouts the primary pauses its writes. The pause must outlast the timeout, so that no write is
-accepted at the last moment."""
-_LAST_MOMENT = 0.5
-"""Seconds by which the primary's timeout exceeds the replica's, so that it is still waiting after a late win."""
-_INSIST_EVERY = 0.5
-_STILL_PAUSED = 1.0
-"""Seconds for which a paused primary accepts no writes even if it restarts (``Settings.writable_delay``)."""
 
 
 def fail_over(core: Core, order: Failover) -> Reply:
@@ -71,7 +63,7 @@ def fail_over(core: Core, order: Failover) -> Reply:
 
 def _request_pause(core: Core, primary: NodeId) -> None:
     """Ask the primary to pause writes. Repeated until it reports its offset, since messages may be lost."""
-    core.manual.insist_at = core.now + _INSIST_EVERY
+    core.manual.insist_at = core.now + INSIST
     link = core.peers[primary].links.outbound
     if link is not None:
         core.send(link, MfStart(core.header))
@@ -93,7 +85,7 @@ def time_out(core: Core) -> None:
 
 
 def tend_manual(core: Core) -> None:
-    """Advance a manual failover. Called after every event."""
+    """Advance a manual failover."""
     me = core.view.me
     if core.manual.pausing_for is not None and not me.is_primary:
         reset_manual_failover(core)  # the failover succeeded: another node is the primary
@@ -132,12 +124,12 @@ def receive_mfstart(core: Core, replica: Peer) -> None:
     if _has_successor(core):
         return
     reset_manual_failover(core)
-    core.manual.until = core.now + core.settings.manual_failover_timeout + _LAST_MOMENT
+    core.manual.until = core.now + core.settings.manual_failover_timeout + ELECTION_ROUND
     core.manual.pausing_for, core.manual.pausing_since = replica.id, core.now
     core.manual.successor_process = replica.processes.original
     core.log("warning", f"Manual failover requested by replica {replica.id}.")
     # The first Progress without a transfer under way has the final offset, and sets PAUSED.
-    core.out.append(PauseWrites(_PAUSE_LIFE * core.settings.manual_failover_timeout))
+    core.out.append(PauseWrites(PAUSE_LIFE * core.settings.manual_failover_timeout))
 
 
 def _has_successor(core: Core) -> bool:
@@ -181,12 +173,12 @@ def receive_paused(core: Core, header: Header) -> None:
         return
     if not header.mflags & PAUSED:
         # Soon after the offset, a header without the flag may be an older one that came by the other link.
-        target, is_late = core.manual.target, core.now >= core.manual.target_at + core.settings.node_timeout / 2
+        target, is_late = core.manual.target, core.now >= core.manual.target_at + core.settings.node_timeout * SILENCE
         if target is not None and (is_late or header.offset > target) and guarding_set(core) is not None:
             core.log("warning", "Manual failover aborted: the primary has resumed its writes.")
             reset_manual_failover(core)
         return
-    core.manual.paused_until = min(core.manual.until, core.now + _STILL_PAUSED)
+    core.manual.paused_until = min(core.manual.until, core.now + STILL_PAUSED)
     if core.manual.target is None:
         core.manual.target, core.manual.target_at = header.offset, core.now
         core.log("warning", f"Received replication offset for paused master manual failover: {header.offset}")
@@ -207,7 +199,7 @@ def receive_step_aside(core: Core, sender: NodeId, request: StepAside) -> None:
         return
     seconds = core.settings.manual_failover_timeout
     if request.unfollowed:  # That primary accepts writes again as soon as a replica follows it.
-        seconds = min(seconds, max(core.settings.node_timeout / 2, 2 * _INSIST_EVERY))
+        seconds = min(seconds, max(core.settings.node_timeout * SILENCE, 2 * INSIST))
     core.election.call(core.now + seconds)
     if core.view.me.flags & NOFAILOVER:
         return

@@ -17,68 +17,60 @@ from ..gossip import ping, ping_without_gossip
 from ..nodes import FAIL
 from ..peers import Peer
 from ..retries import next_renewal
-from ..stalls import delay_of_wait, extra_patience, is_short_of_cpu
 
 if TYPE_CHECKING:
     from ..core import Core
 
-_PATIENCE_MAX = 0.15
-
 
 def _pong_timeout(core: Core) -> float:
     """Seconds that a pong may take before other nodes are alerted. The rest of the interval lies between two pings."""
-    return min(core.settings.watch_interval / 4, _PATIENCE_MAX)
+    return core.settings.watch_interval / 4
 
 
 def _relies_on_voters(core: Core) -> bool:
     """Frequent pongs also tell a replica whether a silent stream is dead (``replication/stuck_link.py``)."""
     primary, data = core.peers.get(core.view.me.primary or ""), core.data
     is_current = data.linked and primary is not None and data.offset >= primary.announced.offset
-    is_slow = delay_of_wait(core, core.now - (data.silence or 0.0)) or (not data.linked and is_short_of_cpu(core))
-    return core.watching.by_voters and (is_current or bool(is_slow))
+    return core.relies_on_voters and is_current
 
 
 def primary_answered(core: Core, primary: Peer) -> None:
     """Record that the primary has answered, so nothing needs to be checked until the next ping."""
     if not _relies_on_voters(core):
-        core.watch.due = primary.pings.last_sent + core.settings.watch_interval - _pong_timeout(core)
+        core.primary_watch.due = primary.pings.last_sent + core.settings.watch_interval - _pong_timeout(core)
 
 
 def watch(core: Core) -> None:
     """On a replica, check the primary if that is due."""
-    if core.now < core.watch.due:
+    if core.now < core.primary_watch.due:
         return
     interval, relies_on_voters = core.settings.watch_interval, _relies_on_voters(core)
-    core.watch.due = next_renewal(core) if relies_on_voters else core.now + interval
+    core.primary_watch.due = next_renewal(core) if relies_on_voters else core.now + interval
     view = core.view
     primary = view.nodes.get(view.me.primary or "")
     if primary is None or primary.flags & FAIL:
-        core.watch.alerted = False
-        core.watch.due = core.now + interval if view.me.is_replica else float("inf")
+        core.primary_watch.alerted = False
+        core.primary_watch.due = core.now + interval if view.me.is_replica else float("inf")
         return
     peer = core.peers[primary.id]
     asked = peer.pings.unanswered_since
     late_at = (max(asked, peer.arrivals.last) if asked else core.now) + _pong_timeout(core)
-    if relies_on_voters and not core.watch.alerted:
-        late_at += min(extra_patience(core, peer), core.settings.node_timeout)
     if core.now < late_at:
-        core.watch.alerted = False
+        core.primary_watch.alerted = False
         if relies_on_voters:
             return
         if peer.links.is_up and not peer.pings.unanswered_since:
             ping_without_gossip(core, peer)
         if peer.pings.unanswered_since:
-            core.watch.due = late_at
+            core.primary_watch.due = late_at
         return
-    if not core.watch.alerted:
-        core.watch.alerted = True
+    if not core.primary_watch.alerted:
+        core.primary_watch.alerted = True
         _alert(core, primary.id)
 
 
 def _alert(core: Core, primary: str) -> None:
     header = core.header
-    for needed in sorted(core.watching.needed & core.peers.keys()) if core.is_large else ():
-        core.watch_peer(core.peers[needed])
     for node in core.view.nodes.values():
         peer = core.peers.get(node.id)
         if peer is None or peer.links.outbound is None or not peer.links.is_up or node.id == primary:

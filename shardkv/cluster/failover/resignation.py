@@ -29,18 +29,11 @@ from ..peers import Peer
 from ..phases import Phase
 from ..quorum.durability import guarding_set, is_member, is_standby, standbys
 from ..quorum.in_sync import Copy
-from ..stalls import delay_of_wait
+from ..timing import QUICK_ANSWER, SILENCE, SLOW_ANSWER, UNFOLLOWED
 from .manual_failover import fail_over
 
 if TYPE_CHECKING:
     from ..core import Core
-
-_TURN = 0.25
-"""Seconds that a replica has to answer before the next one is asked."""
-_PATIENCE = 1.0
-"""Seconds after which the primary stops without a successor, unless one has answered."""
-_UNFOLLOWED = 0.6
-"""For how many node timeouts a primary lacks replicas before it steps down. They have dialled again by then."""
 
 
 def resign(core: Core, order: Resign) -> Reply:
@@ -48,7 +41,7 @@ def resign(core: Core, order: Resign) -> Reply:
     view = core.view
     if view.me.is_replica and standbys(core) and is_member(core):
         _ask(core, view.my_shard_primary.id)
-        return int(order.waited < _PATIENCE)
+        return int(order.waited < SLOW_ANSWER)
     if not core.needs_lease:
         replaced = 0 < order.waited < core.settings.manual_failover_timeout
         return int(replaced and (_tell_peers(core) or _is_still_needed(core)))
@@ -58,41 +51,46 @@ def resign(core: Core, order: Resign) -> Reply:
     replicas = _candidates(core)
     if any(peer.id == core.manual.pausing_for for peer in replicas):
         return 1
-    if not replicas or order.waited >= max(_PATIENCE, _TURN * len(replicas)):
+    if not replicas or order.waited >= max(SLOW_ANSWER, QUICK_ANSWER * len(replicas)):
         return 0
-    _ask(core, replicas[int(order.waited / _TURN) % len(replicas)].id)
+    _ask(core, replicas[int(order.waited / QUICK_ANSWER) % len(replicas)].id)
     return 1
 
 
 def resign_if_unable(core: Core) -> None:
-    """While this primary cannot write to its disk, ask its replicas in turn. Called after every event."""
+    """While this primary cannot write to its disk, ask its replicas in turn."""
     resignation = core.resignation
     if not (core.data.disk_fault and core.standing.phase is Phase.SERVING):
         return
-    if core.now >= resignation.asked_at + _PATIENCE and (replicas := _candidates(core)):
+    if core.now >= resignation.asked_at + SLOW_ANSWER and (replicas := _candidates(core)):
         _ask(core, replicas[resignation.turns % len(replicas)].id)
         resignation.turns += 1
 
 
 def resign_if_unfollowed(core: Core) -> None:
-    """Ask a member to take over while no replica follows this leader. Called after every event.
+    """Ask a member to take over while no replica follows this leader.
 
     The successor may fare no better and hand the shard back, so a node waits twice as long each time."""
     resignation, noted, timeout = core.resignation, guarding_set(core), core.settings.node_timeout
     if core.data.linked or any(
-        state.late < timeout / 2 or is_busy(core, state.copy.node) for state in core.data.copies
+        state.late < timeout * SILENCE or is_busy(core, state.copy.node) for state in core.data.copies
     ):
         resignation.unfollowed_terms.clear()
         return
-    if noted is None or not core.leadership.term or core.data.full_syncs or core.now < resignation.asked_at + _TURN:
+    if (
+        noted is None
+        or not core.leadership.term
+        or core.data.full_syncs
+        or core.now < resignation.asked_at + QUICK_ANSWER
+    ):
         return
     if core.now < core.health.silent_until:
         return  # This node has been cut off, and its replicas may be about to reconnect.
-    patience = _UNFOLLOWED * timeout * 2 ** min(len(resignation.unfollowed_terms - {core.leadership.term}), 6)
-    if core.now < core.replies.lacking_since + patience + delay_of_wait(core, core.replies.lacking_since):
+    patience = UNFOLLOWED * timeout * 2 ** min(len(resignation.unfollowed_terms - {core.leadership.term}), 6)
+    if core.now < core.replies.lacking_since + patience + core.lateness:
         return
     replicas = [core.peers[node.id] for node in core.view.shard_mates if not node.failing]
-    heard = [peer for peer in replicas if core.now < peer.arrivals.last_on_outbound + timeout / 2]
+    heard = [peer for peer in replicas if core.now < peer.arrivals.last_on_outbound + timeout * SILENCE]
     # A node that has never answered this leader checks by itself that it still has the copy that is in the set.
     members = [p for p in replicas if (Copy(p.id, p.copy_id) in noted.copies if p.copy_id else noted.names(p.id))]
     electable = [peer for peer in members if not core.view.nodes[peer.id].flags & NOFAILOVER]
@@ -101,7 +99,7 @@ def resign_if_unfollowed(core: Core) -> None:
     successor = min(electable, key=lambda peer: (peer not in heard, -peer.announced.offset, peer.id))
     if core.leadership.term not in resignation.unfollowed_terms:
         core.log("warning", f"No replica can follow this primary. Failing over to {successor.id}.")
-        resignation.withholds_until = core.now + timeout / 2
+        resignation.withholds_until = core.now + timeout * SILENCE
     resignation.unfollowed_terms.add(core.leadership.term)
     resignation.asked_at = core.now
     ask_member_to_take_over(core, successor, heard)
@@ -111,7 +109,7 @@ def _may_be_reconnecting(core: Core, heard: list[Peer]) -> bool:
     """Whether the bus links to all these replicas are new. A replica notices a dead stream only once the bus works.
     Links that keep breaking delay the failover by one node timeout at most."""
     timeout, dialled_at = core.settings.node_timeout, min(peer.links.dialled_at for peer in heard)
-    return core.now < min(dialled_at, core.replies.lacking_since + timeout) + _UNFOLLOWED * timeout
+    return core.now < min(dialled_at, core.replies.lacking_since + timeout) + UNFOLLOWED * timeout
 
 
 def ask_member_to_take_over(core: Core, member: Peer, heard: list[Peer]) -> None:
@@ -146,7 +144,7 @@ def _tell_peers(core: Core) -> bool:
     unaware = [peer for peer in core.peers.values() if peer.links.is_up and peer.pings.acked < since]
     for peer in unaware:
         ping(core, peer)
-    return bool(unaware) and core.now < since + _PATIENCE
+    return bool(unaware) and core.now < since + SLOW_ANSWER
 
 
 def _is_still_needed(core: Core) -> bool:
@@ -162,7 +160,7 @@ def _is_still_needed(core: Core) -> bool:
 def receive_leave(core: Core, replica: Peer) -> None:
     """A replica has announced that it stops, so prefer an in-sync set without it."""
     if core.view.nodes[replica.id].primary == core.view.myself:
-        core.selection.note_leaving(replica.id, core.now + 2 * _PATIENCE)
+        core.selection.note_leaving(replica.id, core.now + 2 * SLOW_ANSWER)
 
 
 def receive_resignation(core: Core, primary: Peer) -> None:

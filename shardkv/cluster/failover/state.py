@@ -7,6 +7,7 @@ from math import inf
 
 from ..bus.messages import FORCEACK, PAUSED
 from ..nodes import NodeId
+from ..timing import VOTE_LIFE
 
 
 @dataclass(slots=True)
@@ -30,9 +31,7 @@ class Candidacy:
     ask_again_at: float = 0.0
     votes: dict[NodeId, float] = field(default_factory=dict)
     """For each voter, the time until which its vote counts."""
-    defeats: int = 0
-    """How many elections for this primary's place the replica has lost in a row."""
-    vote_seconds: float = 1.0
+    vote_seconds: float = field(default_factory=lambda: VOTE_LIFE)
     """For how long this replica asks votes to count."""
 
 

@@ -16,13 +16,11 @@ from ..gossip import ping_without_gossip
 from ..nodes import FAILING
 from ..peers import Peer
 from ..quorum.durability import guarding_set
+from ..timing import TAIL_PATIENCE
 from .state import Tail
 
 if TYPE_CHECKING:
     from ..core import Core
-
-_PATIENCE = 0.25
-"""For how long an election waits for the writes, as a fraction of the node timeout."""
 
 
 def wait_for_tail(core: Core) -> float | None:
@@ -58,7 +56,7 @@ def _ask_for_offsets(core: Core, siblings: list[Peer]) -> float | None:
 def _fetch(core: Core, sibling: Peer) -> None:
     size = sibling.announced.offset - core.data.offset
     core.log("notice", f"Fetching the last {size} bytes of the stream from {sibling.id}.")
-    core.tail = Tail(sibling.id, core.view.my_shard_primary.id, core.now + _PATIENCE * core.settings.node_timeout)
+    core.tail = Tail(sibling.id, core.view.my_shard_primary.id, core.now + TAIL_PATIENCE * core.settings.node_timeout)
     core.out.append(Fetch(sibling.id))
 
 
@@ -80,7 +78,7 @@ def _may_get_more(core: Core) -> bool:
 
 
 def end_fetch_if_done(core: Core) -> None:
-    """Return to the primary once the writes are here, or have not come in time. Called after every event."""
+    """Return to the primary once the writes are here, or have not come in time."""
     tail = core.tail
     if not tail.sibling:
         return

@@ -40,7 +40,7 @@ def raise_fence(core: Core, offset: int) -> None:
 
 
 def tend_fence(core: Core) -> None:
-    """Raise the fence if a handover waits for that, and note when most voters know it. Called after every event."""
+    """Raise the fence if a handover waits for that, and note when most voters know it."""
     fence, state = core.fence, core.succession.state
     if not _needs_fence(core):
         core.fence = Fence()

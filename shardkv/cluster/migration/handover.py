@@ -120,8 +120,7 @@ def inherit_offers(core: Core, offers: tuple[Offer, ...]) -> None:
 
 
 def tend_offers(core: Core) -> None:
-    """Withdraw the offers whose targets have failed, and ask for unknown outcomes. Called after every event while there
-    are offers or doubts."""
+    """Withdraw the offers whose targets have failed, and ask for unknown outcomes."""
     for offer in core.view.offers:
         _check_offer(core, offer)
     view, doubts, may_ask = core.view, core.doubts, is_confirmed(core)

@@ -28,8 +28,7 @@ if TYPE_CHECKING:
 
 
 def tend_strays(core: Core, before: ClusterView) -> None:
-    """Tell the replicas of new stray slots, or take over the marks of the primary. It is called after every event, with
-    the view from before the event."""
+    """Tell the replicas of new stray slots, or take over the marks of the primary. ``before`` is the last view."""
     view = core.view
     if view is not before:
         if view.me.is_replica and before.me.is_primary:

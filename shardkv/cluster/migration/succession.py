@@ -39,8 +39,7 @@ if TYPE_CHECKING:
 
 
 def tend_succession(core: Core, before: ClusterView) -> None:
-    """Keep a primary's state current, and a replica's view in line with it. Called after every event, with the view
-    before it."""
+    """Keep a primary's state current, and a replica's view in line with it. ``before`` is the last view."""
     me, state = core.view.me, core.succession.state
     if me.is_replica:
         core.succession.taking, core.succession.unsettled = {}, False

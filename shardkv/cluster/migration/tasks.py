@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from ...errors import ReplyError
-from ..machine import ClusterMachine
 from ..nodes import NodeId, slots_of
 from ..phases import Phase
 from ..view import ClusterView
+
+if TYPE_CHECKING:
+    from ..machine import ClusterMachine
 
 #: Why a target gives up an import. It does not try again.
 NO_ROOM: Final = "The keys of these slots do not fit into the target's maxmemory"

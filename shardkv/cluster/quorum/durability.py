@@ -1,18 +1,18 @@
 """Quorum durability: no acknowledged write is lost and no read is stale. This module is the part that every
 node runs for all shards; ``leading.py`` is the primary's part.
 
-Each shard has an *in-sync set*: the copies that have every acknowledged write. Every node records the latest set of
-each shard in its nodes.conf.
+Each shard has an *in-sync set*: the copies that have every acknowledged write. The *acceptors* record the latest set
+of each shard in their nodes.conf. They are the voters, or else all nodes (``voters/acceptors.py``).
 
 1. Replies wait for the set. The primary sends a reply, also to a read, once every copy in the set has acknowledged all
    writes that the reply could reveal. For a read of named keys those are the writes up to the last one that changed
    these keys; for any other reply with data, all that preceded it (``state/replication/held_replies.py``). A write
    counts as acknowledged as soon as any reply has waited for it.
-2. The set changes by majority. The primary proposes a new set to all nodes; it takes effect once a majority has
+2. The set changes by majority. The primary proposes a new set to the acceptors; it takes effect once most have
    recorded it. To add a copy, the primary first starts waiting for it, and proposes it only once it has every
    acknowledged write. To remove a copy, it keeps waiting for it until the change takes effect. Which
    copies it adds and removes does not matter to the proof (``selection.py``).
-3. The leader comes from the set. The elected primary asks all nodes to accept it as the shard's leader. A node
+3. The leader comes from the set. The elected primary asks the acceptors to accept it as the shard's leader. A node
    refuses a copy that is not in the latest set it knows; once it accepts, it rejects changes from earlier leaders.
 4. A restart creates a new copy. A node that restarts or replaces its data must be added to the set again, and offers
    itself only once its disk would restore it. If no copy of the set is left, the best of all their disks stands for
@@ -20,8 +20,7 @@ each shard in its nodes.conf.
 5. The leader holds a lease. A node that records a set promises to accept no other leader for one node timeout
    (``promises.py``). The leader counts from when it sent the request, minus 5 % for clock drift, and only sends replies
    to requests that it had received before the lease ended. A renewal in the same term also covers the time since the
-   last lease, because no other node can have led meanwhile (``replies.py``). With a voter list, only the voters
-   renew the lease (``lease.py``).
+   last lease, because no other node can have led meanwhile (``replies.py``).
 
 No write is lost: one majority recorded the set under which a write was acknowledged, and another accepted the next
 leader, so some node did both. The latest set it knew was that set (rule 1) or a later one (2); in both, every copy has
@@ -29,11 +28,10 @@ the write. The new leader was in that set (3) with the same copy (4). No read is
 old lease to expire before it accepted the new leader (5). ``tests/model/quorum.pml`` states the same rules for a
 model checker.
 
-In Paxos terms, all nodes are acceptors, replicas included, so a failover does not change the acceptor set. A *ballot*
-is an epoch and its leader. A ``SyncRequest`` with number 0 asks for a promise to reject lower ballots. The accepted
-value is the in-sync set that the leader records afterwards. What must survive a change of ballot is a property rather
-than a value: every member of the newest set has every acknowledged write. So a leader need not learn the previous set,
-but must have been in it.
+A failover does not change the acceptors. In Paxos terms, a *ballot* is an epoch and its leader. A ``SyncRequest`` with
+number 0 asks for a promise to reject lower ballots. The accepted value is the in-sync set that the leader records
+afterwards. What must survive a change of ballot is a property rather than a value: every member of the newest set has
+every acknowledged write. So a leader need not learn the previous set, but must have been in it.
 
 The primary is chosen separately, by the usual election (``election.py``), in which only in-sync copies get votes.
 A primary that may not lead serves neither clients nor replicas, and asks an eligible copy to take over.
@@ -47,7 +45,8 @@ from ..bus.messages import SyncAck, SyncRequest
 from ..bus.validation import valid_id
 from ..busy import is_busy
 from ..leaders import has_successor
-from ..promises import LEASE_MAX
+from ..timing import LEASE_MAX
+from ..voters.records import ALL_NODES
 from .in_sync import Copy, InSync
 from .state import Standbys
 
@@ -109,23 +108,22 @@ def evidence(core: Core) -> SyncRequest | None:
 def receive_sync_request(core: Core, leader: Peer, request: SyncRequest, link: int) -> None:
     """Handle a primary's request to lead its shard, to record an in-sync set, or to identify this node's copy."""
     shard = request.header.shard_id
-    if request.known is not None and valid_id(shard):
+    if request.known is not None:
         learn(core, shard, request.known)
-    agreed = _sound(request) and not has_successor(core, request.header) and _note(core, shard, leader.id, request)
+    counts_wrongly = leader.announced.is_before_0_9 and core.view.voter_list.acceptors != ALL_NODES
+    may_lead = not (counts_wrongly or has_successor(core, request.header))
+    agreed = _sound(request) and may_lead and _note(core, shard, leader.id, request)
     if agreed and request.number and leader.id == core.view.me.primary:
         core.standbys = Standbys(request.standby, core.now + request.lease)
-    _answer(core, link, request, agreed=agreed)
+    if core.view.is_acceptor or shard == core.view.me.shard_id or not request.term:
+        _answer(core, link, request, agreed=agreed)
 
 
 def _answer(core: Core, link: int, request: SyncRequest, *, agreed: bool) -> None:
-    """Send the ``SyncAck``. A change of the set that is not on disk yet is confirmed later, but its lease at once. In a
-    large cluster the voters' lease is enough, so the other nodes answer early only if they are asked again."""
+    """Send the ``SyncAck``. A change of the set that is not on disk yet is confirmed later, but its lease at once."""
     shard, number = request.header.shard_id, request.number
-    if agreed and not is_recorded(core, shard, (request.term, request.header.sender, number)):
-        is_first = shard not in core.recording.owed
+    if agreed and core.view.is_acceptor and not is_recorded(core, shard, (request.term, request.header.sender, number)):
         core.recording.owed[shard], number = (link, request), 1
-        if is_first and core.is_large and not core.view.votes(core.view.me):
-            return
     known = None if agreed else core.view.in_sync.get(shard)
     numbers = (request.term, number, request.sent)
     core.send(link, SyncAck(core.header, *numbers, agreed, core.data.copy_id, known, knows_standby=True))
@@ -136,6 +134,17 @@ def is_recorded(core: Core, shard: str, version: tuple[int, str, int]) -> bool:
     because all effects wait until that is on disk (``ClusterView.promises_beyond``)."""
     stored = core.recording.stored.get(shard)
     return version[2] <= 1 or (stored is not None and stored.since >= version)
+
+
+def has_stored(core: Core, records: tuple[tuple[str, InSync], ...]) -> bool:
+    """Whether this node has these records of shards on its disk, or later ones."""
+    stored = core.recording.stored
+    return all(shard in stored and stored[shard].joined(noted) == stored[shard] for shard, noted in records)
+
+
+def promise_against(core: Core, shard: str, leader: NodeId) -> str:
+    """Return the promise that keeps this acceptor from accepting a leader, in words, or an empty string."""
+    return core.promises.reason_to_refuse(shard, leader, core.now) if core.view.is_acceptor else ""
 
 
 def receive_stored(core: Core, view: ClusterView) -> None:
@@ -164,10 +173,11 @@ def _note(core: Core, shard: str, leader: NodeId, request: SyncRequest) -> bool:
     noted = core.view.in_sync.get(shard) or InSync(*ballot)
     if request.number:
         since = (*ballot, request.number)
-        if ballot < noted.ballot or since < noted.since or core.promises.reason_to_refuse(shard, leader, core.now):
+        if ballot < noted.ballot or since < noted.since or promise_against(core, shard, leader):
             return False
         core.set_view(core.view.noting(shard, InSync(*ballot, request.copies, since)))
-        core.back(shard, leader, request.lease)
+        if core.view.is_acceptor:
+            core.back(shard, leader, request.lease)
         return True
     reason = _refusal(core, shard, noted, leader, request)
     if reason:
@@ -185,12 +195,12 @@ def _refusal(core: Core, shard: str, noted: InSync, leader: NodeId, request: Syn
     fit = request.copies == noted.copies or any(copy in noted.copies for copy in request.copies if copy.node == leader)
     if not fit and not request.forced:
         return f"its copy is not in sync as of epoch {noted.since[0]}, change {noted.since[2]}"
-    return core.promises.reason_to_refuse(shard, leader, core.now)
+    return promise_against(core, shard, leader)
 
 
 def learn(core: Core, shard: str, known: InSync) -> None:
     """Merge another node's in-sync record for a shard."""
-    ids = (known.leader, known.since[1] or known.leader, *(node for copy in known.copies for node in copy))
+    ids = (shard, known.leader, known.since[1] or known.leader, *(node for copy in known.copies for node in copy))
     if known.term > 0 and known.since[0] >= 0 and known.since[2] >= 0 and all(map(valid_id, ids)):
         mine = core.view.in_sync.get(shard)
         core.set_view(core.view.noting(shard, known if mine is None else mine.joined(known)))

@@ -1,6 +1,6 @@
 """The primary's part of quorum durability, whose rules are in ``durability.py``.
 
-The primary asks to become its shard's leader, and has a majority of all nodes record the in-sync set. If its own copy
+The primary asks to become its shard's leader, and has most acceptors record the in-sync set. If its own copy
 is not in the set, it first has to show that no surviving copy has more data (``failover/comparison.py``).
 ``replies.py`` tells the engine what follows for the clients.
 
@@ -15,11 +15,19 @@ from typing import TYPE_CHECKING
 
 from ..bus.messages import SyncAck, SyncRequest
 from ..nodes import FAILING
-from ..retries import RENEWAL, ask, is_renewal_due, next_attempt, next_renewal
-from ..stalls import delay_of_wait, extra_patience
-from .durability import evidence, guarding_set, learn
+from ..retries import next_attempt, next_renewal
+from ..timing import GATHERING, INSTANT, RENEWAL
+from ..voters.acceptors import acceptors
+from .durability import evidence, guarding_set, learn, promise_against
 from .in_sync import Copy, InSync
-from .lease import backed_by_most_nodes, count_answer, forget_answers, leads_until, shorten_lease, update_lease
+from .lease import (
+    count_answer,
+    count_later_answers,
+    forget_answers,
+    is_agreed,
+    leads_until,
+    update_lease,
+)
 from .selection import choose, note_choice, usable
 
 if TYPE_CHECKING:
@@ -27,10 +35,6 @@ if TYPE_CHECKING:
     from ..nodes import NodeId
     from ..peers import Peer
 
-GATHERING = 2.0
-"""For how many seconds a leader waits for the replicas that ``min-replicas-to-write`` needs."""
-_INSTANT = 0.001
-"""A request waits this long after a change, so that its time tells it from those before the change."""
 _NEVER = float("inf")
 
 
@@ -47,7 +51,7 @@ def _resign(core: Core, since: float) -> None:
 
 
 def leads(core: Core) -> bool:
-    """Whether replicas may sync from this node. With quorum durability, a primary needs the consent of most nodes."""
+    """Whether replicas may sync from this node. With quorum durability, a primary needs the consent of a majority."""
     return not (core.settings.quorum and core.needs_lease) or bool(core.leadership.term)
 
 
@@ -58,7 +62,7 @@ def take_over(core: Core) -> None:
 
 
 def lead_shard(core: Core) -> None:
-    """Take the next step as the leader of a shard. Called after every event."""
+    """Take the next step as the leader of a shard."""
     lead, view, quorum = core.leadership, core.view, core.settings.quorum
     lead.due = _NEVER
     if view.me.is_replica and core.data.linked:
@@ -104,7 +108,6 @@ def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
     """Handle the reply to a ``SyncRequest``."""
     lead = core.leadership
     sender.knows_standby, sender.copy_id = ack.knows_standby, ack.copy_id
-    sender.answered_request = max(sender.answered_request, ack.sent)
     if ack.known is not None:
         learn(core, core.view.me.shard_id, ack.known)
     elif ack.agreed and core.needs_lease and ack.term == (lead.term or lead.claim):
@@ -117,14 +120,14 @@ def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
 
 
 def _request_leadership(core: Core) -> None:
-    """Ask all nodes to accept this one as the leader. It keeps asking in the same epoch until it learns of a greater
+    """Ask to be accepted as the leader. It keeps asking in the same epoch until it learns of a greater
     ballot, however long the others take to answer."""
     lead, view = core.leadership, core.view
     noted = view.in_sync.get(view.me.shard_id) or InSync(1, view.myself)
     stands = lead.claim and noted.ballot == (lead.claim, view.myself)
-    # This node is one of the majority, so its own promise to the former leader must have ended too.
-    is_free = not core.promises.reason_to_refuse(view.me.shard_id, view.myself, core.now)
-    if stands and is_free and backed_by_most_nodes(core, 0) is not None:
+    # If this node is one of the majority, its own promise to the former leader must have ended too.
+    is_free = not promise_against(core, view.me.shard_id, view.myself)
+    if stands and is_free and is_agreed(core, 0):
         _become_leader(core)
         return
     if core.now < lead.ask_at:
@@ -140,28 +143,15 @@ def _request_leadership(core: Core) -> None:
     copies = (mine,) if mine in noted.copies else noted.copies
     lease, known = core.settings.node_timeout, noted.as_noted
     request = SyncRequest(core.header, lead.claim, 0, copies, core.now, lease, lead.forced, known)
-    _ask_the_rest(core, request, lead.since)
-    if is_free and backed_by_most_nodes(core, 0) == _NEVER:
+    ask_acceptors(core, request)
+    if is_free and is_agreed(core, 0):
         lead.due = core.now  # this node alone is a majority
 
 
-def _ask_the_rest(core: Core, request: SyncRequest, since: float) -> None:
-    """Send a request to the nodes that have not agreed to it. If they take long, their links may be dead."""
-    only_voters = core.backing.is_by_voters and not _hears_voters(core)
-    for peer in core.peers.values():
-        if only_voters and peer.id not in core.view.voter_list.ids:
-            continue  # Its promise would delay the successor of a leader that can send, but not receive.
-        if core.backing.answers.get(peer.id, (-1,))[0] < request.number:
-            ask(core, peer.id, request)
-            if core.now > since + core.settings.watch_interval + delay_of_wait(core, since):
-                core.watch_peer(peer)
-
-
-def _hears_voters(core: Core) -> bool:
-    view, since = core.view, core.now - core.settings.node_timeout / 2
-    peers = filter(None, map(core.peers.get, view.voter_list.ids))
-    heard = sum(peer.arrivals.last > since - extra_patience(core, peer) for peer in peers)
-    return heard + view.votes(view.me) >= view.quorum
+def ask_acceptors(core: Core, request: SyncRequest, *others: NodeId) -> None:
+    """Send a request to the acceptors, to this shard, and to any other nodes that are given."""
+    for node in dict.fromkeys((*acceptors(core.view), *(mate.id for mate in core.view.shard_mates), *others)):
+        core.send_to(node, request)
 
 
 def _become_leader(core: Core) -> None:
@@ -187,67 +177,30 @@ def _maintain_set(core: Core) -> None:
     if not noted.number or frozenset(wanted) != frozenset(noted.copies):
         noted = InSync(*noted.ballot, wanted, (*noted.ballot, noted.number + 1))
         core.set_view(view.noting(view.me.shard_id, noted))
+        lead.waiting_since = lead.waiting_since if lead.asked else core.now
         lead.asked.update(dict.fromkeys(wanted))
-        lead.ask_at = lead.waiting_since = core.now
+        core.broadcast(_request_for(core, noted, core.settings.node_timeout))
+        lead.ask_at = next_renewal(core)
         lead.forced, lead.followed_term = False, 0
         names = ", ".join(copy.node for copy in wanted) or "none, durability is local"
         core.log("notice", f"In-sync set of epoch {noted.term}, change {noted.number}: {names}")
-    if is_backed := backed_by_most_nodes(core, noted.number) is not None:
+    if lead.asked and is_agreed(core, noted.number):
         lead.recorded, lead.asked = noted.copies, {}
-        if core.backing.has_voters_consent:
-            lead.waiting_since = core.now
-    if update_lease(core):
-        lead.ask_at = core.now + _INSTANT
+    update_lease(core)
     if core.now >= lead.ask_at:
         lead.ask_at = next_renewal(core)
-        _renew(core, noted, is_backed=is_backed)
-    # Nobody refuses a change of the set while the voters' lease lasts, so its answers can only be late.
-    if not (core.backing.has_voters_consent and (is_backed or core.backing.is_by_voters)):
-        lead.ask_at = min(lead.ask_at, next_attempt(core, lead.waiting_since))
+        ask_acceptors(core, _request_for(core, noted, core.settings.node_timeout))
+    if not core.backing.is_granted:  # Otherwise the acceptors refuse nothing, so their answers can only be late.
+        lead.ask_at = min(lead.ask_at, next_attempt(core, max(lead.waiting_since, core.backing.since)))
     lead.due = lead.ask_at
 
 
-def _renew(core: Core, noted: InSync, *, is_backed: bool) -> None:
-    """Ask for the lease."""
-    view, backing = core.view, core.backing
-    request = _request_for(core, noted, core.settings.node_timeout)
-    if not backing.is_by_voters:
-        since = core.now - core.settings.node_timeout if is_backed else core.leadership.waiting_since
-        is_overdue = core.now >= since + core.settings.watch_interval + delay_of_wait(core, since)
-        for peer in core.peers.values():
-            ask(core, peer.id, request)
-            if is_overdue:
-                core.watch_peer(peer)
-        return
-    for node in dict.fromkeys((*view.voter_list.ids, *_replicas_to_ask(core, noted))):
-        if is_backed or (is_renewal_due(core, node) and backing.answers.get(node, (0,))[0] >= noted.number):
-            ask(core, node, request)
-    if not is_backed:
-        _ask_the_rest(core, request, core.leadership.waiting_since)
-
-
-def _replicas_to_ask(core: Core, noted: InSync) -> list[NodeId]:
-    """A renewal tells the replicas of the standbys, and shows which of them the leader can reach. A large cluster
-    saves that while they all follow as members, and know it. It seldom checks those links, so a leader that cannot
-    receive would keep binding its successor through them. That leader stops when the voters fall silent."""
-    replicas, answers = core.view.shard_mates, core.backing.answers
-    if core.is_large:
-        running = (node.id for node in replicas if not node.failing)
-        are_members = all(noted.names(node) and answers.get(node, (0,))[0] >= noted.number for node in running)
-        if (are_members and not core.replies.order.missing) or not _hears_voters(core):
-            return []
-    return [node.id for node in replicas]
-
-
 def _await_replicas(core: Core) -> None:
-    """Keep asking the other nodes for their copies and for a greater ballot, while this leader has no set yet. In
-    a large cluster the shard and the voters are enough, because no successor can serve without the voters."""
-    lead, view = core.leadership, core.view
+    """Keep asking the other nodes for their copies and for a greater ballot, while this leader has no set yet."""
+    lead = core.leadership
     if core.now >= lead.ask_at and (question := evidence(core)) is not None:
         lead.ask_at = core.now + core.settings.node_timeout * RENEWAL
-        few = dict.fromkeys((*view.voter_list.ids, *(node.id for node in view.shard_mates)))
-        for node in few if core.is_large else core.peers:
-            ask(core, node, question)
+        ask_acceptors(core, question)
     lead.due = lead.ask_at
 
 
@@ -315,15 +268,22 @@ def repeat_sync_request(core: Core, peer: Peer) -> None:
         core.send_to(peer.id, _request_for(core, noted, core.settings.node_timeout))
 
 
-def renew_with_new_timeout(core: Core) -> None:
-    """Ask for a lease of the new length."""
-    shorten_lease(core)
-    core.leadership.ask_at = core.now + _INSTANT
+def ask_anew(core: Core) -> None:
+    """Repeat the present request, because the voter list or the node timeout has changed."""
+    count_later_answers(core)
+    core.leadership.ask_at = core.now + INSTANT
+
+
+def cannot_change_set(core: Core) -> bool:
+    """Whether replies wait for a lost replica, because no majority has recorded a set without it for a node timeout.
+    Acceptors whose disks hang still renew the lease."""
+    lead, is_waiting = core.leadership, core.replies.order.missing
+    return bool(lead.asked and is_waiting) and core.now >= lead.waiting_since + core.settings.node_timeout
 
 
 def has_leadership(core: Core) -> bool:
     """Whether a majority has recorded a set of this node, and accepts no other leader yet."""
-    return bool(core.leadership.recorded) and core.now < leads_until(core)
+    return bool(core.leadership.recorded) and core.now < leads_until(core) and not cannot_change_set(core)
 
 
 def awaits_replicas(core: Core) -> bool:

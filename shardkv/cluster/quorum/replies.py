@@ -21,23 +21,18 @@ from dataclasses import replace
 from math import inf
 from typing import TYPE_CHECKING
 
-from ..nodes import FAILING, HANDSHAKE
 from ..phases import Phase
-from ..retries import RENEWAL
+from ..timing import FIRST_REPLY, GATHERING, RENEWAL, SLOW_ANSWER
+from ..voters.acceptors import is_majority_reachable
 from ..write_lease import leased_until
 from .in_sync import AwaitCopies, Copy
-from .leading import GATHERING, awaits_replicas
+from .leading import awaits_replicas, cannot_change_set
 from .lease import leads_until
 from .selection import usable
 
 if TYPE_CHECKING:
     from ..core import Core
 
-_GRACE = 1.0
-"""Before a majority has agreed, a new primary accepts commands for this many seconds and holds their replies. It
-refuses later commands."""
-_PATIENCE = 2
-"""Those replies wait for this many more node timeouts. By then the former leader's lease has ended."""
 
 TOO_FEW_REPLICAS = "it has fewer in-sync replicas than min-replicas-to-write"
 
@@ -66,7 +61,7 @@ def _may_renew_late(core: Core) -> bool:
 
 
 def await_copies(core: Core) -> None:
-    """Tell the engine what replies must wait for, or why it must refuse. Called after every event."""
+    """Tell the engine what replies must wait for, or why it must refuse."""
     replies, last = core.replies, core.replies.order
     if core.settings.quorum and core.needs_lease:
         is_new_term = replies.term != core.leadership.term
@@ -98,16 +93,11 @@ def _begin_term(core: Core) -> None:
     """Restart the clocks, because this node has become the primary, or has begun or ceased to lead."""
     replies = core.replies
     if replies.term is None or awaits_replicas(core):
-        grace = _GRACE + GATHERING * awaits_replicas(core) if _may_reach_majority(core) else 0.0
+        grace = SLOW_ANSWER + GATHERING * awaits_replicas(core) if is_majority_reachable(core.view) else 0.0
         replies.refuse_at = core.now + grace
-        replies.patient_until = core.now + _GRACE + _PATIENCE * core.settings.node_timeout
+        replies.patient_until = core.now + SLOW_ANSWER + FIRST_REPLY * core.settings.node_timeout
     replies.term = core.leadership.term
     replies.lacking_since = core.now if replies.term else inf
-
-
-def _may_reach_majority(core: Core) -> bool:
-    reachable = sum(not node.flags & (FAILING | HANDSHAKE) for node in core.view.nodes.values())
-    return reachable >= core.view.majority_of_nodes
 
 
 def _awaited_copies(core: Core) -> tuple[Copy, ...] | None:
@@ -141,7 +131,7 @@ def _decide(core: Core, serial: int) -> AwaitCopies:
         if moment > core.now or moment == inf
     )
 
-    if reason and (core.now >= refuse_at or phase in (Phase.LOADING, Phase.COMPARING)):
+    if reason and (core.now >= refuse_at or cannot_change_set(core) or phase in (Phase.LOADING, Phase.COMPARING)):
         # Only a node that is about to lead keeps replies through a refusal. One that compares may lack writes.
         waits = core.now < replies.patient_until and phase in (Phase.AWAITING_LEASE, Phase.AWAITING_LEADERSHIP)
         return AwaitCopies(copies, serial, until, reason, abandon=too_few or not waits, missing=missing)

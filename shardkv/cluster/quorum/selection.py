@@ -7,43 +7,27 @@ fails or announces that it stops, A takes C in its place.
 
 However slow they are, the set keeps the replicas that the shard needs. It needs at least one, and as many as
 ``min-replicas-to-write`` asks for. It also needs one that may be elected, and one on another host.
-
-Every node writes each change to its disk. So in a large cluster a member must stay behind for longer before it leaves.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from math import inf
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from ..busy import is_busy
 from ..nodes import NOFAILOVER
-from ..stalls import STALL_SECONDS, delay_of_wait
+from ..timing import FIRST_TRIAL, FORGIVEN, LONGEST_TRIAL, SILENCE, STALL_SECONDS, TRIAL
 from .in_sync import Copy, CopyState
 
 if TYPE_CHECKING:
     from ..core import Core
 
-#: Seconds for which a replica must keep pace before it joins: at first, after its first departure, and at most. Each
-#: further departure doubles the time.
-_FIRST_TRIAL: Final = 0.1
-_TRIAL: Final = 1.0
-_LONGEST_TRIAL: Final = 32.0
-#: Seconds without a departure after which the earlier ones no longer count.
-_FORGIVEN: Final = 120.0
-#: Seconds after which a replica that has caught up, but is too slow to join, counts as a standby.
-_STANDBY_AFTER: Final = 1.0
-#: In a large cluster, a member may be behind for this many seconds for each node. It has recovered when it has kept
-#: pace for the second number of seconds.
-_TOLERANCE_PER_NODE: Final = 0.01
-_RECOVERED: Final = 0.2
-
 
 def usable(core: Core, members: tuple[Copy, ...]) -> list[CopyState]:
     """Return the replicas that could be in the set. These are the members that answer, and others that have
     caught up. A busy replica counts as answering if it applies a slow write, or if the set cannot do without it."""
-    patience = core.settings.node_timeout / 2
+    patience = core.settings.node_timeout * SILENCE
     fit = [state for state in core.data.copies if state.copy in members or state.caught_up]
     is_needed = sum(state.late < patience for state in fit) < core.settings.min_replicas
     return [
@@ -60,9 +44,6 @@ def _follows_slow_write(core: Core, state: CopyState) -> bool:
 
 def choose(core: Core, members: tuple[Copy, ...], replicas: list[CopyState]) -> list[CopyState]:
     """Return those of the usable replicas that should be in the set."""
-    since = core.selection.behind_since
-    slow = [state.copy.node for state in replicas if state.behind or state.steady < _RECOVERED]
-    core.selection.behind_since = {node: since.get(node, core.now) for node in slow}
     chosen = [state for state in replicas if _is_welcome(core, state, is_member=state.copy in members)]
     if len(chosen) == len(replicas):
         return chosen
@@ -81,14 +62,9 @@ def _is_welcome(core: Core, state: CopyState, *, is_member: bool) -> bool:
     peer = core.peers.get(state.copy.node)
     if peer is None or not peer.knows_standby or peer.id == core.manual.pausing_for:
         return True  # a version before 0.6.0 would report itself as unhealthy, and a successor must be a member
-    if (state.behind and not (is_member and _is_tolerated(core, state.copy))) or _is_leaving(core, state.copy):
+    if state.behind or _is_leaving(core, state.copy):
         return False
     return is_member or state.steady >= _trial(core, state.copy)
-
-
-def _is_tolerated(core: Core, copy: Copy) -> bool:
-    since = core.selection.behind_since[copy.node]
-    return core.is_large and core.now < since + len(core.peers) * _TOLERANCE_PER_NODE + delay_of_wait(core, since)
 
 
 def _is_leaving(core: Core, copy: Copy) -> bool:
@@ -97,9 +73,9 @@ def _is_leaving(core: Core, copy: Copy) -> bool:
 
 def _trial(core: Core, copy: Copy) -> float:
     count, last = core.selection.departures.get(copy.node, (0, -inf))
-    if core.now >= last + _FORGIVEN:
-        return _FIRST_TRIAL
-    return min(_TRIAL * 2.0 ** min(count - 1, 16), _LONGEST_TRIAL)
+    if core.now >= last + FORGIVEN:
+        return FIRST_TRIAL
+    return min(TRIAL * 2.0 ** min(count - 1, 16), LONGEST_TRIAL)
 
 
 def _needs(core: Core) -> list[tuple[Callable[[Copy], bool], int]]:
@@ -127,8 +103,8 @@ def note_choice(core: Core, members: tuple[Copy, ...], replicas: list[CopyState]
     for copy in outside:
         if copy in members and not _is_leaving(core, copy):
             count, last = state.departures.get(copy.node, (0, -inf))
-            state.departures[copy.node] = (count + 1 if core.now < last + _FORGIVEN else 1, core.now)
+            state.departures[copy.node] = (count + 1 if core.now < last + FORGIVEN else 1, core.now)
     state.outside = {copy: -inf if copy in members else state.outside.get(copy, core.now) for copy in outside}
-    waited = (copy for copy, since in state.outside.items() if core.now >= since + _STANDBY_AFTER)
+    waited = (copy for copy, since in state.outside.items() if core.now >= since + TRIAL)
     state.standby = tuple(waited) if len(wanted) > 1 else ()
     return state.standby != before

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field
 from ..bus.messages import SyncRequest
 from ..effects import AwaitCopies
 from ..nodes import NodeId
-from ..voters.records import VoterList
 from .in_sync import Copy, InSync
 
 
@@ -24,7 +23,7 @@ class Leadership:
     term: int = 0
     """The epoch in which this node became the leader, or 0 if it does not lead."""
     waiting_since: float = 0.0
-    """When this node became the leader, last proposed a set, or last had a majority for it."""
+    """When this node became the leader, or proposed the first of the sets that no majority has recorded yet."""
     followed_term: int = 0
     """The term of the last leader whose writes this node got as a replica. It is 0 once this node has recorded a
     set."""
@@ -46,22 +45,18 @@ class Leadership:
 class Backing:
     """The answers to a leader's requests in one ballot. Its rules are in ``lease.py``."""
 
-    voter_list: VoterList
-    answers: dict[NodeId, tuple[int, float]] = field(default_factory=dict)
-    """For each node, the last change of the set that it has acknowledged, and when its lease ends."""
+    since: float = float("-inf")
+    """When the voter list or the node timeout last changed. The answers to requests up to then do not count."""
+    numbers: dict[NodeId, int] = field(default_factory=dict)
+    """For each node, the last change of the set that it has acknowledged."""
+    ends: dict[NodeId, float] = field(default_factory=dict)
+    """For each node, when the lease that it has granted ends."""
     until: float = 0.0
     """When the leader's lease ends."""
-    has_voters_consent: bool = False
-    """Most voters have granted a lease in this ballot, or the cluster had no voter list."""
-    confirmed_after: float = 0.0
-    """A lease that ends later than this was requested under the present voter list."""
-    is_by_voters: bool = False
-    """The voters alone renew the lease."""
-    timeout_changed_at: float = float("-inf")
-    """When the node timeout last changed. Requests up to then have asked for leases of another length."""
-    majorities: dict[tuple[int, int], float | None] = field(default_factory=dict)
-    """The results of ``backed_by_most_nodes`` for the nodes ``counted_among``."""
+    is_granted: bool = False
+    """Whether the answers that count have given it that lease."""
     counted_among: object = None
+    """The nodes among which that was worked out."""
 
 
 @dataclass(slots=True)
@@ -115,8 +110,6 @@ class Selection:
     """Those of them that are left out only because of their speed."""
     departures: dict[NodeId, tuple[int, float]] = field(default_factory=dict)
     """How often each node was dropped because of its speed, and when that last happened."""
-    behind_since: dict[NodeId, float] = field(default_factory=dict)
-    """The replicas that keep falling behind, and since when."""
     leaving: dict[NodeId, float] = field(default_factory=dict)
     """The replicas that have announced that they stop, and until when each announcement counts."""
 
@@ -126,7 +119,7 @@ class Selection:
 
     def forget_standbys(self) -> None:
         """Call this when the node stops leading."""
-        self.outside, self.standby, self.behind_since = {}, (), {}
+        self.outside, self.standby = {}, ()
 
 
 @dataclass(slots=True)

@@ -2,8 +2,7 @@
 
 Without a voter list, the voters are the primaries with slots, as in Redis Cluster. A cluster of one or two shards then
 cannot fail over. With a list, any primary, replica or witness (a primary without slots) can be a voter. Failure
-reports, elections and write leases count only the voters. ``durability quorum`` also needs a majority of all
-nodes, for each new leader and each change of an in-sync set.
+reports, elections and write leases count only the voters, and so does ``durability quorum`` (``acceptors.py``).
 
 Any two majorities of one list have at least one voter in common. The guarantees follow from that:
 

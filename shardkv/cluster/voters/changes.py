@@ -7,6 +7,7 @@ SETVOTERS reaches the wanted list in steps of one voter:
    is older than its own.
 2. It has a majority record the *unchanged* list as version (*e*, 0). No older or competing list can win a vote now.
 3. It waits until no lease rests on an earlier list: until all nodes have said so, or for a node timeout.
+   Meanwhile it passes on the records of the in-sync sets (``acceptors.py``).
 4. It adds or removes one voter, as version (*e*, 1). Majorities of the two lists intersect.
 
 The first list is the primaries with slots, who vote without one too. It is made only if all nodes know voter lists,
@@ -15,32 +16,30 @@ because a version before 0.5.0 would count its own majority; afterwards none is 
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from math import inf
 from typing import TYPE_CHECKING
 
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 
-from ..bus.messages import VotersAck, VotersRequest
+from ..bus.messages import Pong, VotersAck, VotersRequest
 from ..nodes import FAILING, HANDSHAKE, NodeId
+from ..quorum.durability import has_stored, learn
+from ..quorum.leading import ask_anew
 from ..retries import next_attempt
-from ..slot_claims import announce
+from ..timing import ELECTION_ROUND, GIVE_UP
 from ..write_lease import leased_until
+from .acceptors import are_majority, next_acceptors
 from .ballots import ballot_refusal, cast_vote
 from .leases import backed_until
-from .records import VOTERS_MAX, VoterList
+from .records import ALL_NODES, SWITCHING, VOTERS, VOTERS_MAX, VoterList
 from .state import Change
 
 if TYPE_CHECKING:
     from ..core import Core
     from ..orders import SetVoters
     from ..peers import Peer
-
-_ROUND = 0.5
-"""An election is tried again in a new epoch after a random time between this many seconds and twice as many. The
-time doubles with each attempt."""
-_PATIENCE = 5.0
-"""A change is given up when no node has agreed to anything for this many seconds more than a node timeout."""
 
 
 def adopt_list(core: Core, voters: VoterList) -> None:
@@ -50,7 +49,11 @@ def adopt_list(core: Core, voters: VoterList) -> None:
         core.leases.limit(min(leased_until(core), core.now + core.settings.node_timeout))
     if voters.ids != core.view.voter_list.ids:
         core.log("notice", f"Voters as of epoch {voters.epoch}: {', '.join(voters.ids)}")
+    if voters.acceptors not in (core.view.voter_list.acceptors, SWITCHING):
+        core.log("notice", f"In-sync sets are now recorded by {'the voters' if voters.acceptors else 'all nodes'}.")
     core.set_view(core.view.but(voter_list=voters))
+    core.voters_change_until = _step_deadline(core)
+    ask_anew(core)
     core.election.withdraw()
     core.leases.renew_at(core.now)
     core.health.assess_at(core.now)
@@ -62,8 +65,8 @@ def force_list(core: Core, ids: tuple[NodeId, ...]) -> None:
     core.set_view(core.view.in_epoch(epoch))
     core.change = None
     core.log("warning", "Replacing the voters without the consent of a majority (user request).")
-    adopt_list(core, VoterList(epoch, 1, ids))
-    announce(core)
+    adopt_list(core, VoterList(epoch, 1, ids, min(core.view.voter_list.acceptors, SWITCHING)))
+    core.broadcast(Pong(core.header))
 
 
 def drop_lost_voters(core: Core) -> None:
@@ -94,6 +97,23 @@ def set_voters(core: Core, order: SetVoters) -> Reply:
     return OK
 
 
+def switch_acceptors(core: Core) -> None:
+    """As the first voter that can, begin a change that concerns only the acceptors. Unless an older node is waiting for
+    it, it gives way to a change that another node may be making."""
+    view, voters = core.view, core.view.voter_list
+    if (
+        core.change is not None
+        or view.myself not in voters.ids
+        or len(reachable := view.reachable_voters()) < view.quorum
+    ):
+        return
+    if any(node < view.myself and not core.peers[node].announced.is_before_0_9 for node in reachable):
+        return
+    wanted = next_acceptors(core)
+    if wanted < voters.acceptors or (wanted > voters.acceptors and core.now >= core.voters_change_until):
+        core.change = Change(voters.ids, _step_deadline(core), voters)
+
+
 def _check_nodes(core: Core, goal: tuple[NodeId, ...]) -> None:
     view = core.view
     for identity in goal:
@@ -113,11 +133,11 @@ def _check_nodes(core: Core, goal: tuple[NodeId, ...]) -> None:
 
 
 def _step_deadline(core: Core) -> float:
-    return core.now + core.settings.node_timeout + _PATIENCE
+    return core.now + core.settings.node_timeout + GIVE_UP
 
 
 def change_voters(core: Core) -> None:
-    """Advance this node's change of voters. Called after every event while there is one."""
+    """Advance this node's change of voters."""
     change = core.change
     assert change is not None
     if core.view.voter_list != change.known or core.now >= change.gives_up_at:
@@ -131,13 +151,14 @@ def change_voters(core: Core) -> None:
         _await_records(core, change)
     if core.change is not None and change.epoch and core.now >= change.due:
         change.due = next_attempt(core, change.asked_since)
-        request = VotersRequest(core.header, change.epoch)
+        request = VotersRequest(core.header, change.epoch, change.records)
         for node in core.view.nodes.values():
-            if node.id not in change.acks and (change.elected or core.view.votes(node)):
+            is_done = node.id in change.acks and (change.records is None or change.has_stored.get(node.id))
+            if not is_done and (change.elected or core.view.votes(node)):
                 core.send_to(node.id, request)
 
 
-def _has_majority(core: Core, acks: dict[NodeId, None]) -> bool:
+def _has_majority(core: Core, acks: Collection[NodeId]) -> bool:
     view = core.view
     return sum(view.votes(view.nodes[node]) for node in acks if node in view.nodes) >= view.quorum
 
@@ -146,7 +167,7 @@ def _hold_election(core: Core, change: Change) -> None:
     if not change.epoch or core.now >= change.election_ends_at:
         change.epoch, change.acks, change.due = core.view.next_epoch, {}, core.now
         change.asked_since = core.now
-        change.election_ends_at = core.now + _ROUND * 2 ** len(change.rounds) * (1 + core.rng.random())
+        change.election_ends_at = core.now + ELECTION_ROUND * 2 ** len(change.rounds) * (1 + core.rng.random())
         change.rounds[change.epoch] = change.acks
         core.set_view(core.view.in_epoch(change.epoch))
         if _vote(core, core.view.myself, change.epoch, change.known):
@@ -154,7 +175,9 @@ def _hold_election(core: Core, change: Change) -> None:
     if won := [epoch for epoch, votes in change.rounds.items() if _has_majority(core, votes)]:
         view, change.epoch, change.rounds = core.view, won[-1], {}
         ids = view.voter_list.ids or tuple(sorted(node.id for node in view.nodes.values() if node.owns_slots))
-        _publish(core, change, VoterList(change.epoch, 0, ids))
+        kind = view.voter_list.acceptors if view.voter_list.ids else next_acceptors(core)
+        _publish(core, change, VoterList(change.epoch, 0, ids, kind))
+        change.planned = VoterList(change.epoch, 1, _next_list(core, ids, change.goal), next_acceptors(core))
 
 
 def _await_records(core: Core, change: Change) -> None:
@@ -163,16 +186,30 @@ def _await_records(core: Core, change: Change) -> None:
     if not _has_majority(core, change.acks):
         return
     change.recorded_at = min(change.recorded_at, core.now)
-    ids = change.known.ids
-    if ids != change.goal:
-        if not _earlier_leases_ended(core, change):
-            return
-        _publish(core, change, VoterList(change.epoch, 1, _next_list(core, ids, change.goal)))
-        announce(core)
-    if change.known.ids == change.goal:
+    if not (_pass_on_records(core, change) and _earlier_leases_ended(core, change)):
+        return
+    _publish(core, change, change.planned)
+    core.broadcast(Pong(core.header))
+    if change.known.ids == change.goal and change.known.acceptors == next_acceptors(core):
         core.change = None
     else:
         change.epoch, change.gives_up_at = 0, _step_deadline(core)
+
+
+def _pass_on_records(core: Core, change: Change) -> bool:
+    """Gather the records of a majority, and return whether enough nodes have stored their sum."""
+    view, known, planned = core.view, change.known, change.planned
+
+    def are_enough(nodes: Collection[NodeId]) -> bool:
+        return _has_majority(core, nodes) if planned.acceptors == known.acceptors else are_majority(view, nodes)
+
+    if known.acceptors == ALL_NODES:
+        return True
+    if change.records is None and are_enough({view.myself, *change.has_stored}):
+        change.records, change.due = tuple(view.in_sync.items()), core.now
+    change.has_stored[view.myself] = change.records is not None and has_stored(core, change.records)
+    stored = {node for node, is_done in change.has_stored.items() if is_done}
+    return are_enough(stored) and (planned.acceptors != VOTERS or set(planned.ids) - set(known.ids) <= stored)
 
 
 def _earlier_leases_ended(core: Core, change: Change) -> bool:
@@ -184,14 +221,15 @@ def _earlier_leases_ended(core: Core, change: Change) -> bool:
 def _publish(core: Core, change: Change, voters: VoterList) -> None:
     adopt_list(core, voters)
     change.known, change.acks, change.recorded_at, change.due = voters, {}, float("inf"), core.now
+    change.records, change.has_stored = None, {}
 
 
 def _next_list(core: Core, ids: tuple[NodeId, ...], goal: tuple[NodeId, ...]) -> tuple[NodeId, ...]:
-    """Return a list that is one voter nearer to the goal. New voters are added first and failed ones are removed first,
-    so that a majority stays reachable."""
+    """Return a list that is one voter nearer to the goal. Failed voters leave first, so that the majority does not come
+    to depend on a new one. Then the new ones join, and then the other voters leave."""
     reachable = core.view.reachable_voters()
-    changed = min(set(ids) ^ set(goal), key=lambda node: (node in ids, node in reachable, node))
-    return tuple(sorted(set(ids) ^ {changed}))
+    changes = sorted(set(ids) ^ set(goal), key=lambda node: (node in reachable, node not in ids, node))
+    return tuple(sorted(set(ids) ^ set(changes[:1])))
 
 
 def receive_voters_ack(core: Core, sender: Peer, ack: VotersAck) -> None:
@@ -202,6 +240,10 @@ def receive_voters_ack(core: Core, sender: Peer, ack: VotersAck) -> None:
     acks = change.acks if ack.epoch == change.epoch else change.rounds.get(ack.epoch)
     if acks is not None and sender.id not in acks:
         acks[sender.id], change.gives_up_at = None, _step_deadline(core)
+    if ack.records is not None and ack.epoch == change.epoch:
+        change.has_stored[sender.id] = ack.has_stored
+        for shard, noted in ack.records if change.records is None else ():
+            learn(core, shard, noted)
 
 
 # The other nodes ----------------------------------------------------------------------------------------------------
@@ -212,13 +254,15 @@ def receive_voters_request(core: Core, proposer: Peer, request: VotersRequest, l
     theirs = request.header.voters
     if theirs is None:
         return
-    recording = theirs.epoch == request.epoch
-    if recording:
-        agreed = theirs == core.view.voter_list and _has_switched(core)
-    else:
-        agreed = _vote(core, proposer.id, request.epoch, theirs)
-    if agreed:
-        core.send(link, VotersAck(core.header, request.epoch, recording))
+    if theirs.epoch != request.epoch:
+        if _vote(core, proposer.id, request.epoch, theirs):
+            core.send(link, VotersAck(core.header, request.epoch, False))
+    elif theirs == core.view.voter_list and _has_switched(core):
+        for shard, noted in request.records or ():
+            learn(core, shard, noted)
+        mine = tuple(core.view.in_sync.items()) if request.records is None and core.view.is_acceptor else ()
+        is_done = request.records is not None and has_stored(core, request.records)
+        core.send(link, VotersAck(core.header, request.epoch, True, mine, is_done))
 
 
 def _vote(core: Core, proposer: NodeId, epoch: int, theirs: VoterList) -> bool:
@@ -233,7 +277,8 @@ def _has_switched(core: Core) -> bool:
     if core.needs_lease and core.now < backed_until(core):
         core.leases.limit(-inf)
         core.health.assess_at(core.now)
-    return not core.needs_lease or core.now >= core.leases.granted_until
+    leads_until = 0.0 if core.backing.is_granted else core.backing.until
+    return not core.needs_lease or core.now >= max(core.leases.granted_until, leads_until)
 
 
 def abandon_change(core: Core) -> None:

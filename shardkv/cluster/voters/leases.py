@@ -21,9 +21,8 @@ from typing import TYPE_CHECKING
 
 from ..bus.messages import LeaseGrant, LeaseRequest, Pong
 from ..nodes import Node, NodeId
-from ..promises import LEASE_MAX
-from ..retries import RENEWAL, is_backlogged, next_attempt, on_beat
-from ..stalls import is_short_of_cpu
+from ..retries import next_attempt, on_beat
+from ..timing import DRIFT, LEASE_MAX, RENEWAL
 from .ballots import open_vote
 from .records import Holder
 
@@ -31,8 +30,6 @@ if TYPE_CHECKING:
     from ..core import Core
     from ..peers import Peer
 
-DRIFT = 0.05
-"""The allowance for clock drift, as a fraction of a lease."""
 _NEVER = float("inf")
 
 
@@ -40,7 +37,7 @@ _NEVER = float("inf")
 
 
 def renew_lease(core: Core) -> None:
-    """Ask the voters for a lease if that is due. Called after every event."""
+    """Ask the voters for a lease if that is due."""
     leases, view = core.leases, core.view
     if not view.voter_list.ids or not core.needs_lease or core.comparison.pending:
         leases.since = leases.due = _NEVER
@@ -54,10 +51,9 @@ def renew_lease(core: Core) -> None:
     _back_myself(core)
     request = LeaseRequest(core.header, core.now, core.settings.node_timeout)
     # The SyncRequest of a leader asks for the lease too.
-    is_leader = core.leadership.recorded and (core.now < backed_until(core) or is_short_of_cpu(core))
+    is_leader = core.leadership.recorded and core.now < backed_until(core)
     for voter in () if is_leader else view.voter_list.ids:
-        if core.now == leases.since or core.now < backed_until(core) or not is_backlogged(core, voter):
-            core.send_to(voter, request)
+        core.send_to(voter, request)
     leases.due = next_attempt(core, leases.since)
     _await_renewal(core)
 

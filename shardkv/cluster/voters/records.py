@@ -9,17 +9,23 @@ from ..nodes import NodeId
 VOTERS_MAX: Final = 99
 """The most voters that a cluster can have. The limit is low because every bus message carries the list."""
 
+ALL_NODES: Final = 0
+SWITCHING: Final = 1
+VOTERS: Final = 2
+
 
 class VoterList(NamedTuple):
     """One version of the voter list. Of two versions, the greater one wins.
 
     ``epoch`` is the epoch of the election that allowed this version. ``step`` is 0 for the unchanged list, and 1 after
-    the change. ``ids`` are sorted. If there are none, the primaries with slots vote.
+    the change. ``ids`` are sorted. If there are none, the primaries with slots vote. ``acceptors`` says who
+    records the in-sync sets (``acceptors.py``). Versions before 0.9.0 leave that field out.
     """
 
     epoch: int = 0
     step: int = 0
     ids: tuple[NodeId, ...] = ()
+    acceptors: int = ALL_NODES
 
 
 NO_LIST: Final = VoterList()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from ..nodes import NodeId
+from ..quorum.in_sync import InSync
 from .records import NO_LIST, VoterList
 
 
@@ -63,6 +64,12 @@ class Change:
     recorded_at: float = float("inf")
     """When a majority had recorded the list."""
     due: float = 0.0
+    planned: VoterList = NO_LIST
+    """The list with which the present step ends."""
+    records: tuple[tuple[str, InSync], ...] | None = None
+    """The sum of the records that a majority has told in the present step."""
+    has_stored: dict[NodeId, bool] = field(default_factory=dict)
+    """The nodes that have told their records, and whether each has stored that sum."""
 
     @property
     def elected(self) -> bool:

@@ -15,6 +15,7 @@ from ...pubsub.channels import ChannelKind, own_names
 from ...resp.encoder import encode
 from ...resp.replies import NO_REPLY, Encoded, Push, Reply
 from ...state.context import Context
+from ...state.ports import CONGESTED, ClusterPort
 from ...state.session import NAME_BYTES, Session
 from ...values.globs import glob
 
@@ -163,11 +164,26 @@ def sunsubscribe(ctx: Context, *channels: bytes) -> Reply:
 # ---- publishing
 
 
-def _publish(ctx: Context, channel: bytes, message: bytes, *, sharded: bool) -> int:
+def _wait_for_bus(ctx: Context, port: ClusterPort, count: int) -> Reply:
+    """Slow a publisher down by delaying its reply. Its message is already on the way."""
+    session = ctx.session
+    pending: Reply = ctx.block((), None, lambda ctx: None, count, done=True)
+    blocked = session.blocked
+
+    def send_reply() -> None:
+        if session.blocked is blocked is not None:
+            ctx.observers.waiting.end(session, count)
+
+    port.when_uncongested(send_reply)
+    return pending
+
+
+def _publish(ctx: Context, channel: bytes, message: bytes, *, sharded: bool) -> Reply:
     count = ctx.observers.messages.publish(channel, message, sharded=sharded)
     one_server = ctx.session.mode.hides_cluster and ctx.sharding.stands_alone(ctx.session)
     if ctx.sharding.cluster is not None and not one_server and not ctx.applying_stream:
-        ctx.sharding.cluster.order(SendPublish(channel, message, sharded))
+        if ctx.sharding.cluster.order(SendPublish(channel, message, sharded)) is CONGESTED and not ctx.inside:
+            return _wait_for_bus(ctx, ctx.sharding.cluster, count)
     else:
         ctx.replication.propagation.add_message(ctx.db, ctx.words)
     return count
@@ -183,7 +199,7 @@ def _publish(ctx: Context, channel: bytes, message: bytes, *, sharded: bool) -> 
     since="2.0.0",
     complexity="O(N+M) where N is the number of subscribers of the channel and M is the number of subscribed patterns",
 )
-def publish(ctx: Context, channel: bytes, message: bytes) -> int:
+def publish(ctx: Context, channel: bytes, message: bytes) -> Reply:
     """Publishes a message to a channel; returns how many subscribers of this node received it."""
     return _publish(ctx, channel, message, sharded=False)
 
@@ -198,7 +214,7 @@ def publish(ctx: Context, channel: bytes, message: bytes) -> int:
     complexity="O(N) where N is the number of subscribers of the shard channel",
     keys=_SHARD_CHANNEL,
 )
-def spublish(ctx: Context, channel: bytes, message: bytes) -> int:
+def spublish(ctx: Context, channel: bytes, message: bytes) -> Reply:
     """Publishes a message to a shard channel; returns how many subscribers of this node received it."""
     return _publish(ctx, channel, message, sharded=True)
 

@@ -15,7 +15,7 @@ from math import inf
 from typing import Final
 
 from ...cluster.quorum.in_sync import AwaitCopies, Copy, CopyState
-from ...cluster.stalls import STALL_SECONDS
+from ...cluster.timing import STALL_SECONDS
 from ...extensions import SharedField
 from .key_scopes import LookUp
 from .pace import PACE, Acked, compare

@@ -20,6 +20,8 @@ BRANCHES = {
     "a copy outside the in-sync set may not stand": "my copy is not in the in-sync set",
     "a restarted primary yields to a better copy": "has more data than I could restore",
     "a primary without replicas steps down": "No replica can follow",
+    "a node is short of CPU": "timers are",
+    "a change of voters is given up": "Giving up the change of voters",
     "a manual failover times out": "Manual failover timed out",
     "a target takes an offer": "Atomic migration: taking over",
     "a successor completes a handover": "Continuing the handover",

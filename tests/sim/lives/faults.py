@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import count, product
 
-KINDS = ("crash", "crash", "crash", "freeze", "cut", "cut", "mute", "deaf", "fray", "slow disk", "no stream")
+KINDS = ("crash", "crash", "crash", "freeze", "cut", "cut", "mute", "deaf", "fray", "slow disk", "no stream", "starve")
 
 
 class Faults:
@@ -46,7 +46,11 @@ class Faults:
             rest = self.dice.sample(rest, len(rest) * 2 // 3)
             world.note(f"from {' '.join(rest)}")
         for name in victims:
-            if kind == "crash" and name in world.up():
+            if kind == "starve":
+                processor = world.hosts[name].processor or world.share_processor([name], 0)
+                processor.seconds_per_event = self.dice.uniform(0.01, 0.2)
+                world.after(seconds, setattr, processor, "seconds_per_event", 0)
+            elif kind == "crash" and name in world.up():
                 world.crash(name)
                 self._crashed[name] = number
                 world.after(seconds + self.dice.random() * 0.3, self._start, name, number)

@@ -241,3 +241,9 @@ HARMLESS = (
     *(slow_down_disk, forget_streams, stall_all, slow_down_all_disks),
 )
 AT_EVERY_STEP = (crash, restart, stall_for_long, run_slow_request, vanish_for_a_while, lose_data_port, slow_down_disk)
+#: After one of these faults, all nodes run and can reach each other.
+PASSING = (
+    *(restart, stall, stall_for_long, lose_data, slow_down_disk, vanish_for_a_while, vanish_for_long),
+    *(lose_some_packets, forget_dialled_links, forget_connections, *OF_ALL_HOSTS),
+)
+OF_STREAMS = (lose_data_port, lose_one_peer, lose_one_peer_and_data_port, forget_streams, forget_connections)

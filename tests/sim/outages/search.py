@@ -4,7 +4,7 @@ The promise is that writes to every shard succeed two node timeouts after the la
 fault of all hosts, and that they go on from there. A full sync takes ten node timeouts here, so a shard cannot wait for
 one. With quorum durability, the client's history must also be linearizable. Without it, only a failover or a lost disk
 may lose writes, and only the last ones. A primary can then not end the pause of a manual failover before its timeout,
-which is therefore added.
+which is therefore added. So is the pause of an idle client, if only a write can show the fault.
 
 The events of a story are the messages that arrive at the faulty host and the changes of any view. In a story with a
 migration, they are the steps of the handover, and the faults ``AT_EVERY_STEP`` strike its two hosts at each. For any
@@ -59,7 +59,8 @@ def _inject(world, case, name):
     """Start a fault, and return the time by which writes must succeed."""
     fault = getattr(faults, name)
     world.healthy = [] if fault in faults.OF_ALL_HOSTS else world.nodes_on(*set(HOSTS) - {case.victim})
-    return world.now + fault(world, case.victim) + (3 if fault in faults.OF_ALL_HOSTS else 2) * NODE_TIMEOUT
+    unnoticed = NODE_TIMEOUT if world.is_idle and fault in faults.OF_STREAMS else 0
+    return world.now + unnoticed + fault(world, case.victim) + (3 if fault in faults.OF_ALL_HOSTS else 2) * NODE_TIMEOUT
 
 
 def _inject_first(world, case):
@@ -94,6 +95,8 @@ def find_violation(case, world):
             wrong = _find_early_loss(world, key)
         if wrong:
             return wrong
+    if all(getattr(faults, name) in faults.PASSING for name in (case.first, case.second) if name):
+        world.until(world.agreed, 2 * NODE_TIMEOUT, "all nodes agree after the fault")
     return next(iter(world.overlaps), "")
 
 

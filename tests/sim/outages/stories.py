@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from shardkv.cluster.orders import Failover, SetSlotStable
+from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.outages.faults import stall_all
 from tests.sim.outages.world import HOSTS, MOVING
 
@@ -21,6 +22,13 @@ class Story(NamedTuple):
 
 def write_steadily(world):
     """The client is always writing."""
+
+
+def be_idle(world):
+    """The client pauses, and returns about a node timeout after the fault."""
+    world.is_idle = True
+    world.wait(1)
+    world.after(NODE_TIMEOUT, setattr, world, "is_idle", False)
 
 
 def change_the_set(world):
@@ -77,4 +85,5 @@ STORIES = {
     "stalled": Story(have_stood_still, 0.5, victims=("n0",)),
     "migration": Story(move_a_slot, 0.9, moves_slot=True),
     "cancellation": Story(cancel_the_move, 0.4, victims=("n1",), moves_slot=True),
+    "idle": Story(be_idle, 0.5, victims=("n0",)),
 }

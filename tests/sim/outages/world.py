@@ -14,6 +14,7 @@ from shardkv.cluster import busy
 from shardkv.cluster.bus.messages import needs_current_offset
 from shardkv.cluster.effects import Fetch, Follow
 from shardkv.cluster.events import Hinted, LinkLost, Received
+from shardkv.cluster.timing import HINT_INTERVAL, SLOWEST_PROGRESS
 from shardkv.cluster.write_lease import leased_until
 from shardkv.replication.replica import ReplicaLink, Settings, State
 from shardkv.replication.stuck_link import SilenceWatch
@@ -36,7 +37,6 @@ class OutageWorld(MigratingWorld):
     def __init__(self, seed, *, quorum, shards=1):
         self.shards = shards
         self.keys = [16384 * shard // shards for shard in range(shards)]  #: those that the client uses
-        self.dead_links = set()  #: bus links that lose every packet, and that neither end has closed
         self.dead_streams = set()  #: the replicas whose replication links are in that state
         self.without_data_port = set()  #: the hosts that can use only the bus
         self.series_ends = defaultdict(float)
@@ -46,6 +46,7 @@ class OutageWorld(MigratingWorld):
         self.healthy = []  #: from the first fault on, the nodes of the other hosts
         self.safe_writes = []  #: those that these nodes have acknowledged
         self.refusals = 0  #: how often the client has found no node that would take its write
+        self.is_idle = False  #: the client pauses, so nodes report ``Progress`` late
         self._last_step = None
         self._unread, self._inboxes = set(), {}
         self._watches = defaultdict(SilenceWatch)
@@ -95,7 +96,7 @@ class OutageWorld(MigratingWorld):
     # ---- the client
 
     def _run_client(self):
-        for key in self.keys:
+        for key in () if self.is_idle else self.keys:
             owners = [name for name in self.up() if self.view(name).me.slots >> key & 1]
             for name in owners:
                 if (name, key) not in self._unread:
@@ -170,7 +171,7 @@ class OutageWorld(MigratingWorld):
         """A node is inside one request for this long, and its second thread says so."""
         self.ask(name, self.keys[self.shard_of(name)], slow=seconds)
         self.after(0, self.freeze, name, seconds)
-        interval = busy.HINT_INTERVAL * NODE_TIMEOUT
+        interval = HINT_INTERVAL * NODE_TIMEOUT
         for number in range(1, int(seconds / interval)):
             self.after(number * interval, self._send_hint, self.hosts[name], self.hosts[name].lives)
 
@@ -219,7 +220,8 @@ class OutageWorld(MigratingWorld):
         if self.is_frozen(host.name):
             super()._handle(host, event)
             return
-        if isinstance(event, Received) and needs_current_offset(event.message):
+        message = event.message if isinstance(event, Received) else None
+        if message and (needs_current_offset(message) or (self.is_idle and host.machine.is_behind(message.header))):
             self._report_progress(host)
         view = host.machine.view
         super()._handle(host, event)
@@ -237,18 +239,6 @@ class OutageWorld(MigratingWorld):
             self._last_step = step
             self.events_seen.update(HOSTS)
 
-    def _send(self, host, send):
-        if host.links.get(send.link) not in self.dead_links:
-            super()._send(host, send)
-        else:
-            self.lossy_links.add(host.links[send.link])
-
-    def _close(self, host, number):
-        if host.links.get(number) in self.dead_links:
-            del host.links[number]
-        else:
-            super()._close(host, number)
-
     # ---- replication
 
     def _flow(self):
@@ -256,8 +246,13 @@ class OutageWorld(MigratingWorld):
         for name, host in self.hosts.items():
             if host.machine is not None and not self.is_frozen(name):
                 self._replicate(host, by_id.get(self.source_of(host)))
+                late = SLOWEST_PROGRESS - REPORT_SECONDS if self.is_idle and host.machine.steady else 0
                 is_urgent = host.machine.failover_pending or host.machine.is_admitting
-                if self.stores[name].quorum_acks.look(self.now) or is_urgent or self.now >= self._report_at[name]:
+                if (
+                    self.stores[name].quorum_acks.look(self.now)
+                    or is_urgent
+                    or self.now >= self._report_at[name] + late
+                ):
                     self._report_at[name] = self.now + REPORT_SECONDS - STEP / 2
                     self._report_progress(host)
         self._run_tasks()
@@ -285,7 +280,7 @@ class OutageWorld(MigratingWorld):
             machine.offset_of(host.following) > len(store.log),
             self.now - machine.silence_of(host.following),
         )
-        timeout = NODE_TIMEOUT + machine.extra_time_after(self.now - link.last_io)
+        timeout = NODE_TIMEOUT + machine.lateness
         if self._watches[host.name].finds_dead(link, self.now, timeout, is_behind=is_behind, heard_at=heard_at):
             self._redial(host.name)
 

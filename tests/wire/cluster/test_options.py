@@ -150,6 +150,43 @@ def test_the_send_buffer_for_a_silent_peer_has_a_configurable_limit(pair: list[N
     wait_for(lambda: state_of(one) == "ok" and _known(one) == 2, 30)
 
 
+def test_a_publisher_waits_for_a_slow_peer_but_not_for_one_that_stands_still(pair: list[Node]) -> None:
+    one, two = pair
+    for node in pair:
+        configure(node, cluster_node_timeout=60_000)
+    with one.client() as client, two.client() as subscriber:
+        subscriber.must("SUBSCRIBE", "news")
+        client.must("PUBLISH", "news", "x" * 12_000_000)
+        queued = [
+            dict(zip(link[::2], link[1::2], strict=True))[b"send-buffer-used"] for link in client("CLUSTER", "LINKS")
+        ]
+        assert max(queued) < 12_000_000
+        assert len(subscriber.read()[2]) == 12_000_000
+        two.pause()
+        try:
+            assert client("EVAL", "return redis.call('PUBLISH', 'news', string.rep('0', 6e6))", 0) == 0
+            assert [client("PUBLISH", "news", number) for number in range(1, 10)] == [0] * 9
+        finally:
+            two.resume()
+        assert [int(subscriber.read()[2][:1]) for _ in range(10)] == list(range(10))
+        assert b"cluster_dropped_messages:0" in client("INFO", "cluster")
+        two.kill()
+        client.must("CONFIG", "SET", "cluster-node-timeout", 500)
+        wait_for(
+            lambda: client("PUBLISH", "news", "x") == 0 and b"dropped_messages:0" not in client("INFO", "cluster"), 30
+        )
+
+
+def test_nodes_reach_each_other_by_an_announced_host_name(pair: list[Node]) -> None:
+    one, two = pair
+    configure(two, cluster_announce_ip="localhost")
+    with one.client() as client, two.client() as subscriber:
+        subscriber.must("SUBSCRIBE", "news")
+        wait_for(lambda: b"localhost:" in client("CLUSTER", "NODES"), 30)
+        client.must("PUBLISH", "news", "text")
+        assert subscriber.read() == [b"message", b"news", b"text"]
+
+
 def _known(node: Node) -> int:
     with node.client() as client:
         table = client.must("CLUSTER", "NODES")

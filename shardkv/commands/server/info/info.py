@@ -229,6 +229,9 @@ def _errorstats(ctx: Context, facts: Facts) -> Fields:
 def _cluster(ctx: Context, facts: Facts) -> Fields:
     cluster = ctx.sharding.cluster
     yield "cluster_enabled", int(_mode(ctx, facts) == "cluster")
+    if cluster is not None:
+        yield "cluster_lateness_ms", int(1000 * cluster.machine.lateness)
+        yield "cluster_dropped_messages", cluster.machine.dropped_messages
     if cluster is not None and ctx.config.endpoint_port:
         yield from cluster.endpoint_statistics()
     transactions = ctx.sharding.transactions

@@ -1,11 +1,14 @@
-"""96 nodes in the production configuration form on one machine, take light writes, and lose one of three hosts,
-which then returns."""
+"""18 nodes in the production configuration form on one machine, take light writes, and lose one of three hosts.
+After its return, all of them are starved of CPU time for a minute."""
 
 from __future__ import annotations
 
+import os
+import signal
 import tempfile
 import time
 from collections.abc import Collection, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
 from itertools import count
@@ -22,10 +25,11 @@ from tests.support.wire import Client
 from .figures import Figure
 from .measure import Plan, cpu_seconds
 
-NODES_PER_HOST: Final = 32
+NODES_PER_HOST: Final = 6
 WRITES_PER_SECOND: Final = 4
 _PATIENCE: Final = 300
-_FORMING_SECONDS: Final = 3600
+#: A starved node runs for this many seconds in each turn, and then stands still for about a second.
+_TURN_SECONDS: Final = 0.003
 
 
 class Writes:
@@ -100,26 +104,41 @@ def _failovers(folder: Path) -> int:
     return sum(log.read_text().count("Failover election won") for log in folder.glob("*/*/node.log"))
 
 
-def _cpu_seconds(cluster: Launched) -> float:
-    return cpu_seconds(*(node for host in cluster.hosts for _, node in read_record(host.folder).nodes))
+def _processes(cluster: Launched) -> list:
+    return [node for host in cluster.hosts for _, node in read_record(host.folder).nodes]
+
+
+def _starve(pids: list[int], seconds: float) -> float:
+    """Throttle the nodes as a tiny CPU quota does, and return when that has ended."""
+    end = time.monotonic() + seconds
+    try:
+        while time.monotonic() < end:
+            for pid in pids:
+                os.kill(pid, signal.SIGCONT)
+                time.sleep(_TURN_SECONDS)
+                os.kill(pid, signal.SIGSTOP)
+                time.sleep(1 / len(pids))
+    finally:
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+    return time.monotonic()
 
 
 def figures(plan: Plan) -> Iterator[Figure]:
-    nodes = plan.size(NODES_PER_HOST, 5)
-    with tempfile.TemporaryDirectory() as folder, Launched(Path(folder), most_nodes=nodes) as cluster:
+    with tempfile.TemporaryDirectory() as folder, Launched(Path(folder), most_nodes=NODES_PER_HOST) as cluster:
         for ip in ("127.0.0.1", "127.0.0.2", "127.0.0.3"):
-            cluster.start(cluster.add_host(ip, f"bind {ip}\nbind-source-addr {ip}\n", nodes=nodes))
+            cluster.start(cluster.add_host(ip, f"bind {ip}\nbind-source-addr {ip}\n", nodes=NODES_PER_HOST))
         began, writes = time.monotonic(), Writes(cluster)
         places = [place for host in cluster.hosts for place in host.nodes]
         options = ("--replicas", 2, "--yes", "--timeout", 30)
-        cluster.run(*cluster.admin_words("create-cluster", *places, *options), timeout=_FORMING_SECONDS)
-        yield Figure(f"create-cluster of {len(places)} nodes", "s", writes.seconds_until_served(began), most=120)
-        failovers, errors, until = _failovers(cluster.folder), writes.errors, time.monotonic() + plan.size(600, 2)
+        cluster.run(*cluster.admin_words("create-cluster", *places, *options), timeout=_PATIENCE)
+        yield Figure(f"create-cluster of {len(places)} nodes", "s", writes.seconds_until_served(began))
+        failovers, errors, until = _failovers(cluster.folder), writes.errors, time.monotonic() + plan.size(60, 2)
         yield Figure("failovers meanwhile", "", failovers)
-        began, used = time.monotonic(), _cpu_seconds(cluster)
+        began, used = time.monotonic(), cpu_seconds(*_processes(cluster))
         while time.monotonic() < until:
             writes.write_to_all(1 / WRITES_PER_SECOND)
-        share = (_cpu_seconds(cluster) - used) / (time.monotonic() - began) / len(places)
+        share = (cpu_seconds(*_processes(cluster)) - used) / (time.monotonic() - began) / len(places)
         yield Figure("under light writes: CPU of a node", "% of a core", 100 * share)
         yield Figure("under light writes: failovers", "", _failovers(cluster.folder) - failovers, most=0)
         yield Figure("under light writes: errors", "", writes.errors - errors, most=0)
@@ -130,5 +149,14 @@ def figures(plan: Plan) -> Iterator[Figure]:
         cluster.start(cluster.hosts[-1])
         writes.wait_for_replicas()
         yield Figure("return of the host: until all shards serve", "s", writes.seconds_until_served(began))
+        with ThreadPoolExecutor() as pool:
+            errors, starving = (
+                writes.errors,
+                pool.submit(_starve, [each.pid for each in _processes(cluster)], plan.size(60, 2)),
+            )
+            while not starving.done():
+                writes.write_to_all(0.05)
+        yield Figure("starved of CPU: errors", "", writes.errors - errors)
+        yield Figure("afterwards: until all shards serve", "s", writes.seconds_until_served(starving.result()), most=6)
         yield Figure("acknowledged writes", "", sum(map(len, writes.acknowledged.values())))
         yield Figure("acknowledged writes that are lost", "", writes.count_lost(), most=0)

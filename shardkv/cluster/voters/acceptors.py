@@ -1,0 +1,67 @@
+"""Decides which nodes are the *acceptors*, who accept a shard's leader and record its in-sync set.
+
+``quorum/durability.py`` has the protocol. The voter list says whose majority it needs:
+
+- Without a list, and while nodes before 0.9.0 remain, a leader needs most of all nodes, because those versions count
+  that majority. If there is a list, it needs most voters too.
+- Otherwise it needs only most voters. The other nodes are told of each set, but promise nothing.
+
+A majority of new acceptors must know what earlier majorities have decided. Three rules ensure that:
+
+1. A leader counts only the answers to requests that it has sent under its present list (``quorum/lease.py``).
+2. Before each change of the list, the node that makes it gathers the records of a majority, and has a majority store
+   their sum. A new voter must have stored it too (``changes.py``).
+3. The switch between all nodes and the voters takes two such changes. In between both majorities count. From the first
+   change on, a node before 0.9.0 cannot lead, so the cluster switches back when one appears.
+
+``tests/model/acceptors.pml`` checks these rules. It also shows that they fail if an operator forces new voters on the
+cluster. To lose as little as possible then, both majorities count again until most nodes have told their records.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Container, Mapping
+from typing import TYPE_CHECKING
+
+from ..nodes import FAILING, HANDSHAKE, NodeId
+from .records import ALL_NODES, SWITCHING, VOTERS
+
+if TYPE_CHECKING:
+    from ..core import Core
+    from ..view import ClusterView
+
+
+def acceptors(view: ClusterView) -> Collection[NodeId]:
+    """Return the acceptors, failed ones included."""
+    if view.voter_list.acceptors == VOTERS:
+        return view.voter_list.ids
+    return [node.id for node in view.nodes.values() if not node.flags & HANDSHAKE]
+
+
+def reached_by_majority(view: ClusterView, values: Mapping[NodeId, float]) -> float:
+    """Return the greatest value that most acceptors and most listed voters have reached. A missing value is 0."""
+    groups = filter(None, (acceptors(view), view.voter_list.ids))
+    return min(sorted([values.get(node, 0.0) for node in group])[(len(group) - 1) // 2] for group in groups)
+
+
+def are_majority(view: ClusterView, nodes: Container[NodeId]) -> bool:
+    """Whether these nodes are enough to accept a leader or to record a set."""
+    return bool(reached_by_majority(view, {node: node in nodes for node in acceptors(view)}))
+
+
+def is_majority_reachable(view: ClusterView) -> bool:
+    """Whether the nodes that this one does not suspect are enough for that."""
+    return are_majority(view, {node.id for node in view.nodes.values() if not node.flags & FAILING})
+
+
+def next_acceptors(core: Core) -> int:
+    """Return the kind of acceptors that the next voter list should have."""
+    view, present = core.view, core.view.voter_list.acceptors
+    announced = [peer.announced for peer in core.peers.values() if not view.nodes[peer.id].flags & HANDSHAKE]
+    if present == SWITCHING and not is_majority_reachable(view):
+        return present
+    if any(each.is_before_0_9 for each in announced):
+        return SWITCHING if present == VOTERS else ALL_NODES
+    if present == ALL_NODES:  # A node that has not been heard may be an older one.
+        return SWITCHING if all(each.knows_voters for each in announced) else present
+    return VOTERS

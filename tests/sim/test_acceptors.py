@@ -1,0 +1,141 @@
+"""With a voter list, only the voters accept leaders and record in-sync sets (``voters/acceptors.py``)."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from shardkv.cluster.bus.messages import SyncRequest, VotersRequest
+from shardkv.cluster.effects import Send
+from shardkv.cluster.orders import Failover, ForgetNode, SetVoters
+from shardkv.cluster.voters.records import ALL_NODES, SWITCHING, VOTERS
+from shardkv.resp.replies import OK
+from tests.sim.conftest import NODE_TIMEOUT
+from tests.sim.durable_world import DurableWorld
+from tests.sim.voter_world import give_voters
+
+
+class World(DurableWorld):
+    """n0 is the primary of n1 and n2. The nodes in ``older`` claim to run version 0.8.0."""
+
+    def __init__(self, seed, count, voters, older=()):
+        self.older = set(older)
+        super().__init__(count, seed, syncs=True, node_timeout=NODE_TIMEOUT)
+        self.jitter = 0
+        self.form_shards(1, 2)
+        give_voters(self, *voters.split())
+        self.until(lambda: self.machine("n0").copies_in_sync == 3, 10, "all copies are in sync")
+
+    def _send(self, host, send):
+        if host.name in self.older:
+            send = Send(send.link, replace(send.message, header=replace(send.message.header, version=8)))
+        super()._send(host, send)
+
+    def acknowledges(self, name="n0"):
+        count = len(self.operations)
+        self.ask(name, 0, count)
+        self.wait(0.2)
+        return len(self.operations) > count and self.operations[-1].ended <= self.now
+
+    def kinds(self):
+        return {self.view(name).voter_list.acceptors for name in self.up()}
+
+    def stored_set(self, name):
+        return self.hosts[name].disk.in_sync[self.id("n0")]
+
+
+def test_most_voters_are_enough_without_most_nodes(seed):
+    world = World(seed, 7, "n1 n3 n4")
+    world.crash("n2", "n4", "n5", "n6")
+    world.until(world.acknowledges, NODE_TIMEOUT, "the set has changed")
+    world.crash("n0")
+    world.until(lambda: world.acknowledges("n1"), 2 * NODE_TIMEOUT, "the replica leads")
+
+
+def test_other_nodes_learn_of_a_set_without_being_waited_for(seed):
+    world = World(seed, 7, "n0 n1 n2")
+    for name in ("n3", "n4", "n5", "n6"):
+        world.hosts[name].disk_seconds = 3
+    world.crash("n2")
+    assert world.acknowledges()
+    world.until(lambda: world.stored_set("n6") == world.stored_set("n0"), 7, "another node has the set")
+
+
+def test_a_new_voter_counts_only_when_it_has_stored_the_records(seed):
+    world = World(seed, 5, "n3")
+    world.drops = lambda _, receiver, message: receiver in ("n1", "n4") and isinstance(message, SyncRequest)
+    world.crash("n2")
+    assert world.acknowledges()
+    world.hosts["n4"].disk_seconds = 1.5 * NODE_TIMEOUT
+    assert world.order("n1", SetVoters((world.id("n4"),))) == OK
+    world.until(lambda: world.id("n4") in world.view("n1").voter_list.ids, 15, "n4 is a voter", 0.01)
+    assert world.stored_set("n4") == world.stored_set("n0")
+
+
+def test_a_change_is_given_up_if_the_new_voter_stores_nothing(seed):
+    world = World(seed, 4, "n0 n1")
+    world.hosts["n3"].disk_is_full = True
+    assert world.order("n0", SetVoters(tuple(map(world.id, ("n0", "n1", "n3"))))) == OK
+    world.until(lambda: any("Giving up" in line for line in world.hosts["n0"].logs), 10, "the change ends")
+    world.hosts["n3"].disk_is_full = False
+    world.wait(NODE_TIMEOUT)
+    assert len(world.view("n3").voter_list.ids) == 2
+    assert world.acknowledges()
+
+
+def test_two_voters_go_on_if_the_replacement_of_the_third_fails(seed):
+    world = World(seed, 4, "n0 n1 n2")
+    world.crash("n2")
+    world.wait(2 * NODE_TIMEOUT)
+    assert world.order("n0", SetVoters(tuple(map(world.id, ("n0", "n1", "n3"))))) == OK
+    world.until(lambda: world.id("n3") in world.view("n0").voter_list.ids, 10, "n3 is a voter", 0.001)
+    world.crash("n3")
+    assert all(world.acknowledges() for _ in range(20))
+
+
+def test_a_primary_says_in_time_that_the_voters_record_no_set(seed):
+    world = World(seed, 5, "n0 n3 n4")
+    world.wait(1)
+    for name in ("n3", "n4"):
+        world.hosts[name].disk_is_full = True
+    world.freeze("n2", 100)
+    assert not world.acknowledges()
+    world.until(lambda: world.machine("n0").standing.reason, 1.8 * NODE_TIMEOUT, "it is not ready")
+    assert world.stores["n0"].quorum_acks.order.refuses_all
+    assert world.cut_off == 1
+    world.hosts["n3"].disk_is_full = False
+    world.until(world.acknowledges, NODE_TIMEOUT, "it serves again")
+
+
+def test_all_nodes_are_the_acceptors_for_as_long_as_one_is_older(seed):
+    world = World(seed, 5, "n0 n1 n2", older=["n4"])
+    for older, kind in ({"n4"}, ALL_NODES), (set(), VOTERS), ({"n3"}, ALL_NODES):
+        world.older = older
+        assert all(world.acknowledges() for _ in range(45))
+        assert world.kinds() == {kind}
+
+
+def test_an_older_node_leads_only_after_the_switch_back(seed):
+    world = World(seed, 3, "n0 n1 n2")
+    world.older, world.drops = {"n1"}, lambda *sent: isinstance(sent[2], VotersRequest)
+    assert world.order("n1", Failover()) == OK
+    world.wait(NODE_TIMEOUT)
+    assert world.view("n1").me.slots
+    assert not world.acknowledges("n1")
+    world.heal()
+    world.until(lambda: world.acknowledges("n1"), 5 * NODE_TIMEOUT, "it leads")
+
+
+@pytest.mark.parametrize("lost", ["n3 n4", "n2 n3 n4"])
+def test_forced_voters_count_alone_once_most_nodes_have_told_their_records(seed, lost):
+    world = World(seed, 5, "n0 n3 n4")
+    world.crash(*lost.split())
+    world.wait(2 * NODE_TIMEOUT)
+    assert world.order("n0", SetVoters((world.id("n0"),), force=True)) == OK
+    world.wait(NODE_TIMEOUT)
+    assert (world.kinds(), world.acknowledges()) == ({SWITCHING}, "n2" not in lost)
+    for name in ("n3", "n4"):
+        assert world.order("n0", ForgetNode(world.id(name))) == OK
+    world.until(lambda: world.kinds() == {VOTERS}, 15, "the voters count alone")
+    assert world.acknowledges()
