@@ -219,6 +219,11 @@ class ClusterMachine:
         return reduce(or_, self._core.succession.taking.values(), 0)
 
     @property
+    def position(self) -> Position:
+        """The last write of its shard that this node has."""
+        return self._core.position
+
+    @property
     def is_in_sync(self) -> bool:
         """Whether this copy is in its shard's in-sync set, or the shard has none."""
         return is_member(self._core)
