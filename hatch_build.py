@@ -242,7 +242,8 @@ class CompiledDataPlane(BuildHookInterface[Any]):
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         """See BuildHookInterface."""
-        if self.target_name != "wheel" or os.environ.get("SHARDKV_PURE") or sys.platform == "win32":
+        is_pure = os.environ.get("SHARDKV_PURE", "") not in ("", "0")
+        if self.target_name != "wheel" or is_pure or sys.platform == "win32":
             return
         os.chdir(self.root)
         # As a program, because other processes cannot import a build hook.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import sys
 
@@ -36,3 +37,17 @@ def test_without_a_compiler_it_warns_and_succeeds(tmp_path):
     assert done.returncode == 0
     assert "the data plane is not compiled" in done.stderr
     assert not list(tmp_path.glob("shardkv/*.so"))
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("value", "is_pure"), [("0", False), ("1", True)])
+def test_a_wheel_is_pure_only_if_that_is_asked_for(tmp_path, value, is_pure):
+    (tmp_path / "shardkv").mkdir()
+    (tmp_path / "shardkv/__init__.py").touch()
+    (tmp_path / "shardkv/one.pyx").write_text("ONE = 1\n")
+    shutil.copy(ROOT / "hatch_build.py", tmp_path)
+    (tmp_path / "pyproject.toml").write_text('[project]\nname="shardkv"\nversion="1"\n[tool.hatch.build.hooks.custom]')
+    words = [sys.executable, "-m", "hatchling", "build", "-t", "wheel"]
+    subprocess.run(words, cwd=tmp_path, env=os.environ | {"SHARDKV_PURE": value}, check=True)
+    [wheel] = tmp_path.glob("dist/*.whl")
+    assert wheel.name.endswith("none-any.whl") == is_pure

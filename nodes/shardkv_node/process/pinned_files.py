@@ -23,7 +23,17 @@ from typing import Final, NamedTuple
 from ..platforms import temporary_file
 
 #: Packages and modules of which a node imports something only at first use.
-PINNED: Final = ("shardkv", "shardkv_node", "lupa", "prometheus_client", "pyroaring", "Stemmer", "msgspec", "regex")
+PINNED: Final = (
+    "shardkv",
+    "shardkv_node",
+    "lupa",
+    "prometheus_client",
+    "pyroaring",
+    "Stemmer",
+    "snowballstemmer",
+    "msgspec",
+    "regex",
+)
 _MODULE_SUFFIXES: Final = (".py", *EXTENSION_SUFFIXES)
 _DATA_SUFFIXES: Final = (".html", ".css", ".js")
 

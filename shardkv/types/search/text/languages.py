@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Final
+from functools import partial
+from typing import Any, Final
 
-import Stemmer
+try:
+    from Stemmer import Stemmer
+except ModuleNotFoundError:  # See pyproject.toml.
+    from snowballstemmer import stemmer as _new_stemmer
+else:
+    _new_stemmer = partial(Stemmer, maxCacheSize=0)
 
 _NAMES: Final = (
     "english arabic basque catalan chinese danish dutch finnish french german greek hindi hungarian italian indonesian "
@@ -27,13 +33,13 @@ class Stemmers:
     """The stemmers of one index. They have state, so engines in different threads must not share them."""
 
     def __init__(self) -> None:
-        self._stemmers: dict[str, Stemmer.Stemmer] = {}
+        self._stemmers: dict[str, Any] = {}
 
     def stem(self, word: bytes, language: str) -> bytes:
         """The stem of a word; the word itself if it is not UTF-8."""
         stemmer = self._stemmers.get(language)
         if stemmer is None:
-            stemmer = self._stemmers[language] = Stemmer.Stemmer(_ALGORITHMS.get(language, language), 0)
+            stemmer = self._stemmers[language] = _new_stemmer(_ALGORITHMS.get(language, language))
         try:
             stem: str = stemmer.stemWord(word.decode())
         except UnicodeDecodeError:
