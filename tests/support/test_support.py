@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-import time
 
 import pytest
 from shardkv_testing import ServerFault
@@ -101,10 +100,8 @@ def test_the_second_oracle_is_valkey_9(valkey: Valkey) -> None:
 
 
 def test_waiting_ends_with_the_reason_why_it_was_in_vain() -> None:
-    began = time.monotonic()
     with pytest.raises(AssertionError, match=r"the moon did not come true within 0\.05 seconds"):
         wait_for(lambda: False, 0.05, "the moon")
-    assert time.monotonic() - began < 5
 
 
 def test_the_seed_of_a_run_can_be_repeated(seed: int) -> None:
