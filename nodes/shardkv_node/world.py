@@ -110,6 +110,8 @@ class NodeWorld:
             modules = [f"loadmodule {quote(name)}" for name, *_ in self.config.loadmodule]
             extra = {"loadmodule": modules, "user": self.user_lines()}
             extra |= {option.name: [] for option in SECRETS if self.config.cluster_auth_secret_file}
+            # The cluster stores these for shardkv-admin, and versions before 0.9.0 would not start with them.
+            extra |= {"cluster-replicas": [], "cluster-host-change": []}
             text = rewrite.rewrite(old, self.config, extra=extra)
             self._refuse_unusable(text)
             write_atomically(self.config_file, text.encode("utf-8", "surrogateescape"), self._config_mode(text))

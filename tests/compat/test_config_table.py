@@ -82,6 +82,8 @@ LATER = {
     "cluster-auth-secret-accepted": "shardkv",
     "cluster-auth-secret-file": "shardkv",
     "cluster-busy-timeout": "shardkv",
+    "cluster-replicas": "shardkv",
+    "cluster-host-change": "shardkv",
     "cluster-seeds": "shardkv",
     "endpoint-port": "shardkv",
     "durability": "shardkv",

@@ -57,6 +57,7 @@ from .dialling import Dialler
 from .driver import ClusterDriver
 from .engine_lease import EngineLease
 from .following import Following
+from .former_addresses import former_addresses
 from .migration.commands import MigrationCommands
 from .migration.hidden_slots import HiddenSlots
 from .migration.import_tasks import SlotImports
@@ -396,13 +397,23 @@ class ClusterNode:
         if view.me.is_replica and not self._engine.readiness.is_replica:
             self._begin_demotion()
         self.hidden.apply_view(view)
-        self.endpoint.on_view_change(view)
         before, self._routed = self._routed or view, view
+        self._remember(before, view)
+        self.endpoint.on_view_change(view)
         apply_routes(self._engine, before, view)
         if is_slowed() and view.in_sync.get(view.me.shard_id) != before.in_sync.get(view.me.shard_id):
             self._progress_needed.set()  # A new leader may be waiting for this replica.
         self._definitions.view_changed(view)
         self._proxy.view_changed()
+
+    def _remember(self, before: ClusterView, view: ClusterView) -> None:
+        """Keep what clients and tools still need of the view before."""
+        sharding, tls = self._engine.sharding, self._config.tls_cluster
+        sharding.former_addresses = former_addresses(sharding.former_addresses, before, view, tls=tls)
+        if view.assigned:
+            sharding.former_view = None
+        elif len(view.nodes) == 1 and before.assigned and not before.me.slots:
+            sharding.former_view = before
 
     def _begin_demotion(self) -> None:
         """Stop the writes that routing does not redirect. ``Follow`` waits for nodes.conf, and would discard them."""

@@ -163,6 +163,8 @@ class EndpointPort:
         )
         if node is None and view.size and front.is_cut_off(view):
             self._set_closed_reason("this node reaches no majority")
+        elif self._engine.sharding.former_view is not None:
+            self._set_closed_reason("this node is removed from its cluster")
         elif self._suspected_front is None or _identity_of(self._suspected_front) != _identity_of(before):
             self._set_closed_reason("")
 

@@ -354,6 +354,19 @@ class Cluster(Table, title="cluster"):
         "Maximum staleness of replica reads, in milliseconds. A replica that lags more redirects reads to its "
         "primary, or refuses them on its replica port. 0: no limit.",
     )
+    cluster_replicas = Option(
+        Integer(0),
+        0,
+        "How many replicas shardkv-admin plans for each shard. Its option --replicas sets this for the cluster. "
+        "0: as many as the shards have.",
+        scope=EQUAL,
+    )
+    cluster_host_change = Option(
+        Text(),
+        "",
+        "The change of hosts that shardkv-admin has begun and not finished. An empty value cancels it.",
+        scope=EQUAL,
+    )
     cluster_migration_barrier = Option(
         Integer(0),
         1,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from ...cluster.routing import RequestTraits, refuse_waiting, route
+from ...cluster.routing import RequestTraits, redirect, refuse_waiting, route
 from ...declaration.reach import Reach
 from ...declaration.spec import Command
 from ...errors import ReplyError
@@ -179,6 +179,8 @@ class Routes:
         assert self._sharding.cluster is not None
         cluster = self._sharding.cluster
         database = session.db
+        if (former := self._sharding.former_view) is not None and (owner := former.owner_of(slots[0])) and owner.ip:
+            return redirect("MOVED", slots[0], owner, cluster.machine.settings, session.secure)
 
         def missing(key: bytes) -> bool:
             slot = slots[0]  # only called when all keys have one slot

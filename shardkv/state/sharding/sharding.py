@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from ...cluster.migration.slot_state import SlotState
 from ...config import Config
@@ -23,6 +23,9 @@ from .migrating_keys import MigratingKeys
 from .replica_reads import ReplicaReads
 from .revisions import Revisions
 from .slot_maps import SlotMaps
+
+if TYPE_CHECKING:
+    from ...cluster.view import ClusterView
 
 #: How many clients that have fetched the slot map are remembered.
 _MAP_READERS_MAX: Final = 4096
@@ -46,6 +49,9 @@ class Sharding:
         self._readiness = readiness
         self._time = time
         self.cluster: ClusterPort | None = None
+        #: the cluster from which this node was removed, until it joins one or gets slots
+        self.former_view: ClusterView | None = None
+        self.former_addresses: dict[str, str] = {}  #: by ID, of the peers whose address another node has taken
         self.forwarder: ForwarderPort | None = None
         self.transactions: TransactionsPort | None = None
         #: blocks the client of a script that has strayed, and finishes that as a transaction

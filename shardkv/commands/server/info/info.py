@@ -229,6 +229,12 @@ def _errorstats(ctx: Context, facts: Facts) -> Fields:
 def _cluster(ctx: Context, facts: Facts) -> Fields:
     cluster = ctx.sharding.cluster
     yield "cluster_enabled", int(_mode(ctx, facts) == "cluster")
+    if cluster is not None and len(cluster.view.nodes) > 1 and _mode(ctx, facts) == "cluster":
+        position = cluster.machine.position
+        yield "shardkv_last_write", f"term={position.term},epoch={position.epoch},offset={position.offset}"
+        yield "shardkv_wanted_replicas", ctx.config.cluster_replicas
+        yield "shardkv_host_change", " ".join(ctx.config.cluster_host_change.split())
+        yield "shardkv_former_addresses", ",".join(map("=".join, ctx.sharding.former_addresses.items()))
     if cluster is not None and ctx.config.endpoint_port:
         yield from cluster.endpoint_statistics()
     transactions = ctx.sharding.transactions
