@@ -14,6 +14,7 @@ from shardkv_node.clients.pem import trouble, why
 
 from .address import places_named
 from .numbers import FloatRange
+from .shell_commands import remember_options
 
 R = TypeVar("R")
 
@@ -49,7 +50,13 @@ def access_options(command: Callable[..., R]) -> Callable[..., R]:
         metavar="SECONDS",
         help="Timeout for each reply from a node.",
     )
-    @click.option("--tls", is_flag=True, help="Connect with TLS; the given ports are TLS ports.")
+    @click.option(
+        "--tls",
+        is_flag=True,
+        envvar="SHARDKV_ADMIN_TLS",
+        show_envvar=True,
+        help="Connect with TLS; the given ports are TLS ports.",
+    )
     @_file_option("--cacert", "File with trusted CA certificates; the system's by default.")
     @_file_option("--cert", "Client certificate, if the nodes require one.")
     @_file_option("--key", "Its key.")
@@ -70,6 +77,9 @@ def access_options(command: Callable[..., R]) -> Callable[..., R]:
             if place.password is not None and not _was_given("password"):
                 user, password = place.user, place.password
         context = tls_context(cacert, cert, key) if tls else None
+        files = {"--cacert": cacert, "--cert": cert, "--key": key} if tls else {}
+        words = (word for name, value in (files | {"--user": user}).items() if value for word in (name, value))
+        remember_options([*["--tls"] * tls, *words], ["--timeout", f"{timeout:g}"] * _was_given("timeout"))
         return command(*args, access=Access(password or None, user, timeout, context), **options)
 
     return with_access
@@ -81,7 +91,8 @@ def _was_given(parameter: str) -> bool:
 
 
 def _file_option(name: str, text: str) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
-    return click.option(name, type=click.Path(exists=True, dir_okay=False), metavar="FILE", help=text)
+    kind, variable = click.Path(exists=True, dir_okay=False), f"SHARDKV_ADMIN_{name.lstrip('-').upper()}"
+    return click.option(name, type=kind, envvar=variable, show_envvar=True, metavar="FILE", help=text)
 
 
 def tls_context(cacert: str | None, cert: str | None, key: str | None) -> ssl.SSLContext:

@@ -16,6 +16,7 @@ from .cluster.fix import fix
 from .cluster.import_keys import import_keys
 from .cluster.joining import join_command
 from .cluster.members import add_node, remove_node, replicate
+from .cluster.recover import recover
 from .cluster.reshard import rebalance_command, reshard_command
 from .cluster.restore import restore
 from .cluster.resync import resync
@@ -51,6 +52,7 @@ TASKS: dict[str, dict[click.Command, str]] = {
     "Change hosts": {
         add_host: "Add the nodes of a new host, or replace a host with them.",
         remove_host: "Take all nodes of a host out of the cluster.",
+        recover: "Continue without hosts that are lost for good.",
     },
     "Change nodes and roles": {
         add_node: "Add an empty node as a primary or a replica.",

@@ -11,6 +11,8 @@ from typing import TypeVar
 import click
 import trio
 
+from .shell_commands import printable
+
 OK = 0
 PROBLEM = 1
 
@@ -21,6 +23,9 @@ class Failure(click.ClickException):
     """An error for the user; click prints ``Error: <message>`` on stderr and exits 1, without a traceback."""
 
     exit_code = PROBLEM
+
+    def format_message(self) -> str:
+        return printable(self.message, keep="\n\t")
 
 
 def run(main: Callable[[], Awaitable[T]]) -> T:

@@ -19,6 +19,7 @@ from .cluster.survey import NodeReport
 from .cluster.view import SLOTS, count_slots, show_ranges
 from .exits import Failure
 from .fitting import Column, FittingTable
+from .shell_commands import printable
 
 # Without a terminal rich would wrap tables at 80 columns, which is too narrow for a log file.
 WIDTH_WITHOUT_TERMINAL = 140
@@ -32,10 +33,13 @@ def console(stream: IO[str]) -> Console:
 
 
 def show(*things: Any, err: bool = False) -> None:
-    """Prints tables and lines of text."""
+    """Prints tables and lines of text. Only the terminal wraps a line, so that a command in it can be copied."""
     target = console(sys.stderr if err else sys.stdout)
     for thing in things:
-        target.print(thing)
+        if isinstance(thing, str):
+            target.print(printable(thing.replace("\r\n", "\n"), keep="\n\t"), soft_wrap=True)
+        else:
+            target.print(thing)
 
 
 def emit(document: dict[str, Any]) -> None:

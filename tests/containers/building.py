@@ -6,6 +6,7 @@ no compiler and no bytecode.
 
 from __future__ import annotations
 
+import re
 import shutil
 import sys
 from pathlib import Path
@@ -73,7 +74,10 @@ def _images() -> None:
 def installation_commands() -> tuple[str, str]:
     """The manual's commands for systemd: the one that needs the network, and the others."""
     first, *others = blocks("docs/deploying.md", "text", "## Starting the nodes")[0].splitlines()[:3]
-    return first, "\n".join([*others, blocks("docs/containers.md", "text", "## systemd")[0]])
+    [build] = re.findall(r"`(pip wheel .*?)`", (ROOT / "docs/deploying.md").read_text())
+    return f"python3 -m venv build/venv && build/venv/bin/{build} && {first}", "\n".join(
+        [*others, blocks("docs/containers.md", "text", "## systemd")[0]]
+    )
 
 
 def _host() -> None:

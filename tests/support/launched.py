@@ -26,11 +26,11 @@ from .certificates import Authority
 from .manual import blocks
 from .ports import free_run_of_ports
 from .processes import wait_for
-from .production import CREATE, PAGE, configuration
+from .production import CREATE, PAGE, TLS, configuration
 from .wire import Client
 
 INSTALL, LAUNCH = blocks(PAGE, "text", "## Starting the nodes")[:2]
-_TLS: Final = shlex.split(re.findall(r"^tls=\((.*)\)$", CREATE, re.MULTILINE)[0])
+_EXPORTS: Final = "".join(re.findall(r"^export .*\n", CREATE, re.MULTILINE))
 _BIN: Final = Path(sys.executable).parent
 
 
@@ -48,8 +48,6 @@ class LaunchedHost:
         """Write the file with the cluster's current secrets, and run the launcher. Does not wait for the nodes."""
         cluster, file = self.cluster, self.folder / "node.conf"
         text = configuration(cluster.folder, cluster.password, cluster.secret)
-        if (cluster.folder / f"{self.ip}.crt").exists():
-            text = text.replace("/node.", f"/{self.ip}.")
         for offset, port in enumerate((7000, 6379, 9121)):
             text = text.replace(f"port {port}\n", f"port {cluster.port + cluster.most_nodes * offset}\n")
         file.touch(0o600)
@@ -143,13 +141,13 @@ class Launched:
 
     def follow(self, code: str) -> str:
         """Run a block of the page in bash, answer its question with yes, and return what it prints."""
-        return self.run("bash", "-ec", f"tls=({shlex.join(_TLS)})\n{self.localized(code)}", answers="y\n")
+        return self.run("bash", "-ec", self.localized(_EXPORTS + code), answers="y\n")
 
     def create(self) -> str:
         return self.follow(CREATE)
 
     def follow_certificates(self) -> None:
-        """Replace the certificates with those of the page, of which each host has its own."""
+        """Replace the certificates with those of the page."""
         self.follow(blocks(PAGE, "text", "## Certificates")[0])
         self.context = ssl.create_default_context(cafile=self.folder / "ca.crt")
         self.context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13 on
@@ -172,13 +170,13 @@ class Launched:
                 process.kill()
 
     def admin_words(self, verb: str, *words: object) -> tuple[object, ...]:
-        return "shardkv-admin", verb, *_TLS, *words
+        return "shardkv-admin", verb, *TLS, *words
 
     def admin(self, verb: str, *words: object) -> str:
         return self.run(*self.admin_words(verb, *words))
 
     def redis_cli(self, *words: object) -> str:
-        return self.run("redis-cli", *_TLS, *words)
+        return self.run("redis-cli", *TLS, *words)
 
     @property
     def seed(self) -> str:

@@ -40,6 +40,8 @@ CREATE: Final = blocks(PAGE, "text", "## Creating the cluster")[0]
 CREATE_ONE_SHARD: Final = CREATE.partition("redis-cli")[0].replace(
     "10.0.0.{1,2,3}:{7000..7002}", "10.0.0.1:7000 10.0.0.2:7000 10.0.0.3:7000"
 )
+#: The options of TLS, which redis-cli and shardkv-admin both understand.
+TLS: Final = re.findall(r"^redis-cli (.*) -c ", CREATE, re.MULTILINE)[0].split()
 #: The name and password of the application's user.
 APP: Final = ("app", "app-secret")
 #: A machine that runs tests may be too busy for the manual's node timeout.
@@ -165,9 +167,8 @@ class Production:
     # ---- the operator
 
     def run_admin(self, verb: str, *words: object, **variables: str) -> subprocess.CompletedProcess[str]:
-        tls = shlex.split(re.findall(r"^tls=\((.*)\)$", CREATE, re.MULTILINE)[0])
         variables |= {"REDISCLI_AUTH": self.password, "XDG_STATE_HOME": str(self.folder)}
-        return run_admin(verb, *tls, *words, folder=self.folder, **variables)
+        return run_admin(verb, *TLS, *words, folder=self.folder, **variables)
 
     def admin(self, verb: str, *words: object, code: int = 0) -> str:
         """What shardkv-admin says, in one line."""
@@ -179,7 +180,7 @@ class Production:
         """Run the lines of the manual that begin with ``shardkv-admin`` or ``until shardkv-admin``, and answer their
         questions with yes. ``meanings`` replace placeholders."""
         known = {"HOST:PORT": self.running()[0].place} | {host.alias: host.place for host in self.hosts}
-        known |= {'"${tls[@]}"': "", "/etc/shardkv": str(self.folder)}
+        known |= {"/etc/shardkv": str(self.folder)}
         known |= {word: str(meaning) for word, meaning in (meanings or {}).items()}
         placeholder = re.compile("|".join(map(re.escape, sorted(known, key=len, reverse=True))))
         said = []

@@ -89,7 +89,10 @@ def test_equal_hosts_end_up_as_create_cluster_would_lay_them_out(data, hosts, si
         new = [] if verb == "remove" else host(name, size, data.draw(st.sampled_from("xyz")) * zones)
         model, steps = changed(model, replicas, new, old)
         wanted = created(model.members, replicas)
-        assert layout(model, replicas) == layout(wanted, replicas) | {"sharing a host": 0}
+        if zones and len(model.owners) < len(wanted.owners):  # A further shard would have two copies in one zone.
+            assert layout(model, replicas)["sharing a host"] == 0
+        else:
+            assert layout(model, replicas) == layout(wanted, replicas) | {"sharing a host": 0}
         assert verb != "replace" or not any(isinstance(step, MoveSlots) for step in steps)
 
 
@@ -104,6 +107,27 @@ def test_every_plan_for_unequal_hosts_ends_with_all_copies(sizes, added, replica
         reject()
     assert min(map(len, shards(after))) > replicas
     assert layout(before, replicas)["sharing a host"] or not layout(after, replicas)["sharing a host"]
+
+
+@pytest.mark.parametrize("size", range(1, 7))
+@pytest.mark.parametrize("replicas", [1, 2])
+@pytest.mark.parametrize("batches", [["def"], ["de", "f"], ["d", "e", "f"]])
+def test_three_zones_that_grow_keep_the_copies_of_each_shard_apart(size, replicas, batches):
+    def hosts(names):
+        return [node for name in names for node in host(name, size, "xyz"[ord(name) % 3])]
+
+    model = created(hosts("abc"), replicas)
+    for names in batches:
+        model, _ = changed(model, replicas, hosts(names))
+        assert not any(any(flaws(shard, replicas + 1)) for shard in shards(model))
+    assert len(model.owners) == 6 * size // (replicas + 1)
+
+
+@pytest.mark.parametrize("size", range(4, 9))
+@pytest.mark.parametrize("replicas", [1, 2])
+def test_a_larger_host_replaces_a_smaller_one(size, replicas):
+    after, _ = changed(created(THREE.members, replicas), replicas, host("d", size), "c")
+    assert not any(any(flaws(shard, replicas + 1)) for shard in shards(after))
 
 
 THREE = created([*host("a", 3), *host("b", 3), *host("c", 3)], 2)

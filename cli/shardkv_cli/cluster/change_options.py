@@ -15,6 +15,7 @@ from ..address import Address, parse_address
 from ..exits import Failure
 from ..render import show
 from .check import Finding, examine
+from .copies import why_irreplaceable
 from .survey import NodeReport, Survey, survey
 
 R = TypeVar("R")
@@ -36,6 +37,13 @@ def changing_options(command: Callable[..., R]) -> Callable[..., R]:
     return with_options
 
 
+data_loss_option = click.option(
+    "--allow-data-loss",
+    is_flag=True,
+    help="Go on even if the node may have the only copy of acknowledged writes, and lose those.",
+)
+
+
 def confirmed(question: str, *, yes: bool) -> None:
     """Ask for confirmation unless --yes is given. Raises click.Abort if declined."""
     if not yes:
@@ -51,6 +59,18 @@ def if_unfinished(advice: str) -> Iterator[None]:
         if "nothing was changed" in failure.message or "same command again" in failure.message:
             raise
         raise Failure(f"{failure.message} ({advice})") from None
+
+
+def protect_copy(seen: Survey, node: NodeReport, *, allow_data_loss: bool) -> None:
+    """Raises Failure if a node's data must not be given up."""
+    if not allow_data_loss and (reason := why_irreplaceable(seen, node)):
+        raise Failure(f"{reason}. Do what check says, or give them up with --allow-data-loss (nothing was changed)")
+
+
+async def protect_copy_now(address: Address, node: NodeReport, access: Access, *, allow_data_loss: bool) -> None:
+    """The same for the cluster of this moment, because a question may have been open for a long time."""
+    seen = await survey(address, access)
+    protect_copy(seen, find(seen, node.line.id), allow_data_loss=allow_data_loss)
 
 
 async def look(address: Address, access: Access, *, sound: bool = True) -> Survey:
@@ -91,6 +111,11 @@ def _resolved(address: Address) -> set[Address]:
         return {Address(str(entry[4][0]), address.port) for entry in socket.getaddrinfo(address.host, address.port)}
     except (OSError, UnicodeError):
         return set()
+
+
+def names_of(host: str) -> set[str]:
+    """A host as the user has named it, and its IP addresses."""
+    return {host.strip("[]"), *(place.host for place in _resolved(Address(host.strip("[]"), 0)))}
 
 
 def not_a_primary(seen: Survey, replica: NodeReport) -> Failure:

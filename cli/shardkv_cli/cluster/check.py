@@ -13,9 +13,12 @@ from ..access import Access, access_options, json_option
 from ..address import Address, address_word
 from ..exits import OK, PROBLEM, run
 from ..render import Progress, emit, errors_as_json, node_document, nodes_table, show
+from ..shell_commands import admin_command, printable
 from .configuration import Configuration, configurations, differences
 from .definitions import Comparison, compare
+from .diagnosis import diagnose
 from .findings import Finding as Finding
+from .intentions import unfinished_change
 from .placement import choose_shard, overlap, spreading_failovers
 from .plan import FEWEST_VOTERS
 from .remedies import remedy
@@ -212,7 +215,7 @@ def shards_without_replicas(seen: Survey) -> Iterator[Finding]:
     copies = replicas_of(seen)
     bare = tuple(str(n.address) for n in seen.nodes if n.line.slots and not copies[n.line.id])
     if bare and any(copies.values()):
-        repair = f"shardkv-admin add-node NEW_HOST:PORT {seen.asked} --replica-of {bare[0]}"
+        repair = admin_command("add-node", "NEW_HOST:PORT", seen.asked, "--replica-of", bare[0])
         text = f"primaries without a replica: {', '.join(bare)} (run {repair})"
         yield Finding("no-replica", text, bare, serious=False)
 
@@ -229,7 +232,7 @@ def uneven_replicas(seen: Survey) -> Iterator[Finding]:
     places = str(richest[0].address), str(poorest[0].address)
     text = (
         f"{places[0]} has {len(richest) - 1} live replicas, and {places[1]} has {len(poorest) - 1} "
-        f"(run shardkv-admin replicate {seen.asked} {replica.address} {places[1]})"
+        f"(run {admin_command('replicate', seen.asked, replica.address, places[1])})"
     )
     yield Finding("uneven-replicas", text, places, serious=False)
 
@@ -242,7 +245,7 @@ def crowded_primaries(seen: Survey) -> Iterator[Finding]:
         host = max((primary.host for _, primary in failovers), key=lambda host: counts[host])
         text = (
             f"the host {host} has {counts[host]} of {len(shards)} primaries "
-            f"(run shardkv-admin failover {seen.asked} --spread)"
+            f"(run {admin_command('failover', seen.asked, '--spread')})"
         )
         yield Finding("uneven-primaries", text, tuple(str(old.address) for _, old in failovers), serious=False)
 
@@ -256,7 +259,7 @@ def too_few_voters(seen: Survey) -> Iterator[Finding]:
         remedy = "" if len(seen.nodes) >= FEWEST_VOTERS else "add a node, and then "
         text = (
             f"no replica can take over by itself: an election needs {FEWEST_VOTERS} {kind}, not {len(voters)} "
-            f"({remedy}run shardkv-admin voters {seen.asked} --auto)"
+            f"({remedy}run {admin_command('voters', seen.asked, '--auto')})"
         )
         yield Finding("no-majority", text, voters, serious=False)
 
@@ -267,6 +270,30 @@ def missing_endpoints(seen: Survey) -> Iterator[Finding]:
     lacking = tuple(str(node.address) for node in able if not node.endpoint_port)
     if lacking and any(node.endpoint_port for node in seen.nodes):
         yield Finding("endpoint", f"the other nodes have an endpoint-port, but not {', '.join(lacking)}", lacking)
+
+
+def foreign_replicas(seen: Survey) -> Iterator[Finding]:
+    """Servers that replicate a primary without being members, as a replaced node does if it is started again."""
+    members = {place for node in seen.nodes for place in (node.address, node.line.address)}
+    for node in seen.nodes:
+        # A member may replicate from another address than the one for clients, so the numbers must differ too.
+        has_more = len(node.followers) > sum(each.line.primary == node.line.id for each in seen.nodes)
+        if has_more and (places := tuple(str(place) for place in node.followers if place not in members)):
+            text = (
+                f"{node.address} has replicas that are not in the cluster: {', '.join(places)} "
+                "(stop any that was removed or replaced, and empty its directory)"
+            )
+            yield Finding("foreign-replica", text, places, serious=False)
+
+
+def unmet_intentions(seen: Survey) -> Iterator[Finding]:
+    """A change of hosts that has not finished, and shards with fewer replicas than the cluster is meant to have."""
+    if change := unfinished_change(seen):
+        text = f"a change of hosts has not finished (unless it still runs, run {change.command(seen.asked)})"
+        yield Finding("host-change", text, serious=False)
+    elif short := tuple(str(shard[0].address) for shard in seen.live_shards() if len(shard) <= seen.wanted_replicas):
+        text = f"{len(short)} shard(s) have fewer than {seen.wanted_replicas} live replica(s): {', '.join(short)}"
+        yield Finding("missing-replicas", text, short, serious=False)
 
 
 def replicas_of(seen: Survey) -> Counter[str]:
@@ -316,7 +343,8 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool, data: 
 
     Checks that every slot has exactly one primary, all nodes are reachable and agree, every replica has caught up and
     has as many keys as its primary, no slot is open, and all shards have the same search definitions and functions.
-    Every primary with slots must accept writes. For each problem it prints what to do.
+    Every primary with slots must accept writes. Otherwise it says what clients notice, the cause and the next step;
+    --json lists every symptom.
 
     Warns, with the repair, of each host or zone whose loss would stop writes or lose data, of unevenly spread primaries
     and replicas, of replicas whose options keep them from being elected, and of certificates that expire soon.
@@ -339,24 +367,26 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool, data: 
         *differing_replicas(replicas, data=data),
         *differing_definitions(comparison),
         *differing_configurations(told),
+        *foreign_replicas(seen),
+        *unmet_intentions(seen),
     ]
     findings.sort(key=lambda finding: not finding.serious)
     problems = sum(finding.serious for finding in findings)
     if as_json:
         emit(document(seen, findings))
     else:
-        show(nodes_table(seen.nodes))
-        for finding in findings:
-            show(f"{'PROBLEM' if finding.serious else 'warning'}: {finding.text}")
-        for advice in dict.fromkeys(remedy(finding, seen) for finding in findings if finding.serious):
-            click.echo(f"What to do: {advice}")  # not wrapped, so that its commands can be copied
-        if (soonest := min((left for node in seen.nodes for _, left in node.certificates), default=0)) > 0:
+        diagnosis, warnings = diagnose(seen, findings)
+        show(*(map(printable, diagnosis) if diagnosis else [nodes_table(seen.nodes)]))
+        show(*(f"warning: {printable(finding.text)}" for finding in warnings))
+        soonest = min((left for node in seen.nodes for _, left in node.certificates), default=0)
+        if soonest > 0 and not diagnosis:
             show(f"The first TLS certificate expires in {soonest // _DAY} day(s).")
         if data:
             equal = sum(not (result.differs or result.failure) for result in replicas)
             total = sum(node.line.primary is not None for node in seen.nodes)
             show(f"{equal} of {total} replica(s) have their primary's data.")
-        show(summary(seen, problems))
+        if problems or not diagnosis:
+            show(summary(seen, problems))
     sys.exit(PROBLEM if problems else OK)
 
 
@@ -367,7 +397,7 @@ def summary(seen: Survey, problems: int) -> str:
     spread = sorted({counts[node.line.id] for node in primaries}) or [0]
     replicas = str(spread[0]) if len(spread) == 1 else f"{spread[0]} to {spread[-1]}"
     if problems:
-        return f"{problems} problem(s) found."
+        return f"{problems} problem(s) found. --json lists them."
     caveat = " Read the warnings: a failure could find it unprepared." if any(risks(seen)) else ""
     return (
         f"Healthy: {SLOTS} slots served by {len(primaries)} primaries with {replicas} replica(s) each, "

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import AsyncExitStack
-from shlex import quote
 from typing import Final
 
 import click
@@ -16,6 +15,7 @@ from ..address import Address, address_word
 from ..client import Client, connect, each
 from ..exits import Failure, run
 from ..render import errors_as_json, finish, show
+from ..shell_commands import quote
 from .configuration import Shared, configuration_of, shared_of
 from .survey import NodeReport, survey
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from shlex import quote
 from typing import Any, Final
 
 from shardkv.config import Config
@@ -15,6 +14,8 @@ from shardkv.config.schema import EQUAL
 from ..access import Access
 from ..address import Address
 from ..client import Client, connect, each
+from ..shell_commands import admin_command, quote
+from .intentions import HOST_CHANGE, WANTED_REPLICAS
 from .survey import NodeReport, Survey
 
 #: The options that should be equal on all nodes.
@@ -81,6 +82,12 @@ async def configuration_of(client: Client) -> Configuration:
     return Configuration(shared, dict(zip(words[::2], words[1::2], strict=True)), users or None)
 
 
+async def options_for_new_nodes(member: Address, access: Access) -> dict[str, str]:
+    """The options that override a node's own when it joins the cluster of this member."""
+    async with connect(member, access) as client:
+        return (await configuration_of(client)).options
+
+
 async def configurations(seen: Survey, access: Access) -> dict[Address, Configuration]:
     """Those of all nodes that answer."""
 
@@ -114,6 +121,7 @@ def foreign(new: Configuration, told: Mapping[Address, Configuration]) -> list[s
     overridden = {name for found in told.values() if found.shared for name in found.shared.names}
     overridden |= {f"option {name}" for name in EQUAL_OPTIONS}
     same = {f"option {name}" for name, value in new.options.items() if set(values.get(name, {}).values()) == {value}}
+    same |= {f"option {name}" for name in (WANTED_REPLICAS, HOST_CHANGE)}  # It is given the cluster's values.
     return [name for name in new.shared.names if name not in same] + sorted(set(new.shared.left_over) - overridden)
 
 
@@ -124,7 +132,7 @@ def differences(told: Mapping[Address, Configuration]) -> Iterator[Difference]:
         best, usual, odd = _split(values, default)
         if odd:
             others = ", ".join(f"{quote(values[address])} on {address}" for address in odd)
-            remedy = f"shardkv-admin config {best} set {name} {quote(usual)}"
+            remedy = admin_command("config", best, "set", name, usual)
             yield Difference(name, f"{name} is {quote(usual)} on {best}, but {others} ({remedy})", _places(odd))
     listed = {address: found.users for address, found in told.items() if found.users is not None}
     deleted = {name for found in told.values() if found.shared for name in found.shared.deleted_users}
@@ -137,7 +145,7 @@ def differences(told: Mapping[Address, Configuration]) -> Iterator[Difference]:
         else:
             text, verb = f"of {best} is missing or different on {', '.join(_places(odd))}", "setuser"
         if odd:
-            remedy = f"shardkv-admin config {best} {verb} {quote(name)}"
+            remedy = admin_command("config", best, verb, name)
             yield Difference(f"user {name}", f"the user {name!r} {text} ({remedy})", _places(odd))
 
 

@@ -18,6 +18,7 @@ from ..client import Client, all_or_first_failure, connect, each
 from ..exits import Failure, run
 from ..render import Progress, emit, errors_as_json, plan_document, plan_table, plan_warnings, show
 from .forming import NotMet, examine_one, form, poll_members
+from .intentions import HOST_CHANGE, WANTED_REPLICAS, store
 from .plan import ClusterPlan, Member, PlanError, plan
 from .preflight import require_compatible
 from .single_endpoint import endpoint_port_option, make_single_endpoint, open_endpoints, single_endpoint_option
@@ -197,6 +198,8 @@ def create_cluster(
                 show(warning, err=True)
         with Progress(quiet=as_json) as progress:
             run(lambda: examine_and_apply(design, access, wait, progress))
+        places = [member.address for member in members]
+        run(lambda: store(places, {WANTED_REPLICAS: str(replicas), HOST_CHANGE: ""}, access))
     report(design, "created", as_json, f"The cluster is ready: all {len(design.members)} nodes agree.")
 
 

@@ -18,9 +18,9 @@ from ..waiting import POLL_SECONDS, until
 from .change_options import changing_options, confirmed, find, if_unfinished, look, print_lines
 from .members import all_nodes_see
 from .placement import spreading_failovers
+from .remedies import heirs_of
 from .risks import electable_shards, failover_obstacle
 from .survey import NodeReport, Survey, read_view, survey
-from .view import parse_info
 
 #: Seconds that ``failover`` waits for a replica to get its link, or to join the in-sync set.
 CATCH_UP_SECONDS: Final = 10.0
@@ -33,18 +33,11 @@ _RISKS: Final = {
 
 
 async def best_replica(seen: Survey, primary: NodeReport, access: Access) -> NodeReport:
-    """The reachable replica of a primary that can take over, with the highest offset. Raises Failure if there is
+    """The reachable replica of a primary that can take over, with the most writes. Raises Failure if there is
     none."""
-    found: list[tuple[bool, int, NodeReport]] = []
-    for node in seen.nodes:
-        if node.line.primary == primary.line.id and node.failure is None:
-            async with connect(node.address, access) as client:
-                info = parse_info(await client.text("INFO", "replication"))
-            able = failover_obstacle(seen, node, force=True) is None
-            found.append((able, int(info.get("slave_repl_offset", "0")), node))
-    if not found:
+    if not (found := heirs_of(seen, primary)):
         raise Failure(f"{primary.address} has no replica that can be reached (nothing was changed)")
-    return max(found, key=lambda entry: (*entry[:2], entry[2].line.id))[2]
+    return min(found, key=lambda node: failover_obstacle(seen, node, force=True) is not None)
 
 
 async def require_electable(seen: Survey, replica: NodeReport, access: Access, *, force: bool) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 
@@ -13,3 +14,12 @@ class Finding:
     text: str
     nodes: tuple[str, ...] = ()
     serious: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class Cause:
+    """The reason for some findings, its ``symptoms``. Each command in the ``advice`` is a line of its own."""
+
+    lines: Sequence[str]
+    advice: Sequence[str]
+    symptoms: Sequence[Finding] = ()

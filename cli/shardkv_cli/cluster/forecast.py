@@ -6,7 +6,7 @@ The estimate takes a node's keys to be of equal size. If that is far off, the ta
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from ..access import Access
@@ -72,12 +72,18 @@ def estimate(moves: Sequence[Move], usages: Mapping[Address, Usage]) -> list[For
     return forecasts
 
 
-async def forecast_memory(moves: Sequence[Move], access: Access) -> list[Forecast]:
-    """Ask the nodes of these moves for their memory, and ``estimate``. Raises Failure."""
+async def forecast_memory(
+    moves: Sequence[Move], access: Access, settings: Mapping[Address, Mapping[str, str]] | None = None
+) -> list[Forecast]:
+    """Ask the nodes of these moves for their memory, and ``estimate``. ``settings`` are options that nodes will have
+    by then. Raises Failure."""
     nodes = {node.address: node for move in moves for node in (move.source, move.target)}
 
     async def ask(node: NodeReport) -> Usage:
-        return await _read_usage(node, [move.slot for move in moves if move.source.address == node.address], access)
+        usage = await _read_usage(node, [move.slot for move in moves if move.source.address == node.address], access)
+        coming = (settings or {}).get(node.address, {})
+        limit, policy = coming.get("maxmemory", usage.maxmemory), coming.get("maxmemory-policy", usage.policy)
+        return replace(usage, maxmemory=int(limit), policy=policy)
 
     return estimate(moves, dict(zip(nodes, all_or_first_failure(await each(list(nodes.values()), ask)), strict=True)))
 

@@ -16,26 +16,31 @@ from ..address import Address, address_word
 from ..client import Client, Refused, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure, run
 from ..render import Progress, errors_as_json, finish, show
+from ..shell_commands import admin_command
 from ..waiting import POLL_SECONDS, until
 from .change_options import (
     changing_options,
     confirmed,
+    data_loss_option,
     find,
     if_unfinished,
     look,
     not_a_primary,
     primaries_of,
     print_lines,
+    protect_copy,
+    protect_copy_now,
 )
 from .configuration import configurations
 from .forecast import forecast_memory, require_room
 from .forming import NotMet, examine_one, invite
+from .intentions import WANTED_REPLICAS
 from .migration.mover import Mover, require_writable
 from .migration.plan import MoveError, drain
 from .placement import choose_shard
 from .plan import FEWEST_VOTERS, Member
 from .preflight import NETWORK_ADVICE, require_compatible
-from .remedies import for_lost_node
+from .remedies import for_lost_node, heirs_of
 from .reshard import lines_of
 from .single_endpoint import match_options
 from .survey import NodeReport, Survey, read_linked, read_options, read_view, survey
@@ -202,11 +207,22 @@ async def _how_to_give_slots(new: Address, member: Member, address: Address, acc
     if node.lacks_replicas:
         return (
             " It cannot take slots yet, because of its min-replicas-to-write. To give it a replica, run: "
-            f"shardkv-admin add-node NEW_HOST:PORT {address} --replica-of {new}"
+            + admin_command("add-node", "NEW_HOST:PORT", address, "--replica-of", new)
         )
     if node.write_refusal:
         return f" It cannot take slots, because {node.write_refusal}."
-    return f" To give it slots, run: shardkv-admin rebalance {address} --use-empty"
+    return f" To give it slots, run: {admin_command('rebalance', address, '--use-empty')}"
+
+
+def _how_to_keep(seen: Survey, primary: NodeReport) -> str:
+    """The advice for a new replica that its shard is not meant to have."""
+    count = len(heirs_of(seen, primary)) + 1
+    if not 0 < seen.wanted_replicas < count:
+        return ""
+    return (
+        f" A keeper or a change of hosts may take replicas beyond {seen.wanted_replicas} away. To raise that number, "
+        f"run: {admin_command('config', seen.asked, 'set', WANTED_REPLICAS, count)}"
+    )
 
 
 @click.command("add-node")
@@ -247,12 +263,12 @@ def add_node(
             finish("add-node", "planned", as_json, f"Would add {line}.", id=member.id, role=role)
             return
         confirmed(f"Add {line}?", yes=yes)
-        undo = f"shardkv-admin remove-node {address} {new} if status lists it, or else CLUSTER RESET on {new}"
+        undo = f"{admin_command('remove-node', address, new)} if status lists it, or else CLUSTER RESET on {new}"
         with if_unfinished(f"it may have joined in part: run {undo}, and then add it again"):
             run(lambda: join_or_reset(seen, member, head, access))
         if all(node.cluster_state == "ok" for node in seen.nodes):
             run(lambda: wait_until_serving(new, access))
-        advice = "" if head is not None else run(lambda: _how_to_give_slots(new, member, address, access))
+        advice = _how_to_keep(seen, head) if head else run(lambda: _how_to_give_slots(new, member, address, access))
     finish("add-node", "done", as_json, f"Added {line}; all nodes know it.{advice}", id=member.id, role=role)
 
 
@@ -356,8 +372,11 @@ async def reset(client: Client, mode: Literal["SOFT", "HARD"]) -> None:
 @click.command("remove-node")
 @click.argument("address", type=address_word, metavar="HOST:PORT")
 @click.argument("node", metavar="NODE")
+@data_loss_option
 @changing_options
-def remove_node(address: Address, node: str, yes: bool, dry_run: bool, access: Access, as_json: bool) -> None:
+def remove_node(
+    address: Address, node: str, yes: bool, dry_run: bool, access: Access, as_json: bool, allow_data_loss: bool = False
+) -> None:
     """Take NODE (HOST:PORT or an id) out of the cluster of HOST:PORT. A primary's slots move to the others first."""
     with errors_as_json(as_json, command="remove-node", result="failed"):
         seen = run(lambda: look(address, access, sound=False))
@@ -372,6 +391,7 @@ def remove_node(address: Address, node: str, yes: bool, dry_run: bool, access: A
                 f"{leaving.address} has slots and cannot be reached: {leaving.failure} (nothing was changed). "
                 f"{for_lost_node(seen, leaving)}"
             )
+        protect_copy(seen, leaving, allow_data_loss=allow_data_loss)
         forecasts = run(lambda: forecast_memory(moves, access))
         require_room(forecasts)
         require_writable(moves)
@@ -384,6 +404,7 @@ def remove_node(address: Address, node: str, yes: bool, dry_run: bool, access: A
             finish("remove-node", "planned", as_json, "Nothing was changed (--dry-run).", **facts)
             return
         confirmed(f"Remove {leaving.address}?", yes=yes)
+        run(lambda: protect_copy_now(address, leaving, access, allow_data_loss=allow_data_loss))
 
         async def go() -> None:
             if moves:
@@ -414,9 +435,17 @@ async def attach(seen: Survey, replica: NodeReport, primary: NodeReport, access:
 @click.argument("address", type=address_word, metavar="HOST:PORT")
 @click.argument("node", metavar="NODE")
 @click.argument("primary", metavar="PRIMARY")
+@data_loss_option
 @changing_options
 def replicate(
-    address: Address, node: str, primary: str, yes: bool, dry_run: bool, access: Access, as_json: bool
+    address: Address,
+    node: str,
+    primary: str,
+    yes: bool,
+    dry_run: bool,
+    access: Access,
+    as_json: bool,
+    allow_data_loss: bool = False,
 ) -> None:
     """Make NODE of the cluster of HOST:PORT a replica of PRIMARY."""
     with errors_as_json(as_json, command="replicate", result="failed"):
@@ -429,11 +458,12 @@ def replicate(
             raise Failure(f"{head.address} is not another primary (nothing was changed)")
         if replica.line.slots:
             raise Failure(f"{replica.address} serves slots: move them away first (nothing was changed)")
+        protect_copy(seen, replica, allow_data_loss=allow_data_loss)
         if dry_run:
             finish("replicate", "planned", as_json, f"Planned: {line}.")
             return
         confirmed(f"{line}: continue?", yes=yes)
-
+        run(lambda: protect_copy_now(address, replica, access, allow_data_loss=allow_data_loss))
         with if_unfinished("unless status shows the new role, run the same command again"):
             run(lambda: attach(seen, replica, head, access))
     finish("replicate", "done", as_json, f"Done: {line}.")

@@ -110,6 +110,14 @@ def most_shards(nodes: Sequence[Placed], copies: int) -> int:
     )
 
 
+def most_shards_apart(nodes: Sequence[Placed], copies: int) -> int:
+    """Like ``most_shards``, but if there are enough zones, each copy of a shard needs a zone of its own too."""
+    zones = {node.zone for node in nodes}
+    if "" in zones or len(zones) < copies:
+        return most_shards(nodes, copies)
+    return min(most_shards(nodes, copies), most_shards([_Place(node.zone, "") for node in nodes], copies))
+
+
 class Flaws(NamedTuple):
     """A shard's missing copies, and its pairs of copies that share a host or a zone; or a change of these numbers."""
 

@@ -8,9 +8,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from ..address import Address
+from ..shell_commands import admin_command, redis_cli_command, waiting_command
+from .copies import best_first
 from .findings import Finding
 from .plan import Member
-from .risks import failover_obstacle
 from .survey import NodeReport, Survey
 from .view import SLOTS
 
@@ -32,7 +34,33 @@ def has_lost_most_voters(seen: Survey) -> bool:
 def heirs_of(seen: Survey, primary: NodeReport) -> list[NodeReport]:
     """The replicas of a primary that answer, the best successor first."""
     replicas = [node for node in seen.nodes if node.line.primary == primary.line.id and node.failure is None]
-    return sorted(replicas, key=lambda node: (node.outside_set, -(node.offset or 0)))
+    return best_first(replicas)
+
+
+def host_name(node: NodeReport) -> str:
+    """A node's host, or the beginning of its id if no node remembers where it was."""
+    return node.host or node.line.id[:8]
+
+
+def lost_nodes(seen: Survey) -> list[NodeReport]:
+    """The members that do not answer."""
+    return [node for node in seen.nodes if node.failure is not None and "handshake" not in node.line.flags]
+
+
+def needs_recovery(seen: Survey) -> bool:
+    """Whether a shard that still has a copy waits for nodes that do not answer."""
+    if not (lost := lost_nodes(seen)):
+        return False
+    is_waiting = any(node.quorum and node.line.slots and node.is_unconfirmed for node in seen.nodes)
+    return is_waiting or has_lost_most_voters(seen) or any(node.line.slots and heirs_of(seen, node) for node in lost)
+
+
+def recovery_command(seen: Survey) -> str:
+    """The command that gives up all nodes that do not answer."""
+    lost = lost_nodes(seen)
+    options = [word for host in sorted(set(map(host_name, lost))) for word in ("--give-up", host)]
+    has_lost_shard = any(node.line.slots and not heirs_of(seen, node) for node in lost)
+    return admin_command("recover", seen.asked, *options, *["--give-up-lost-slots"] * has_lost_shard)
 
 
 def for_lost_node(seen: Survey, node: NodeReport) -> str:
@@ -40,35 +68,31 @@ def for_lost_node(seen: Survey, node: NodeReport) -> str:
     if node.failure is None or "handshake" in node.line.flags:
         return f"The other nodes must reach the bus port {node.line.bus_port} of {node.address}. {_wait(seen)}"
     start = f"Start {node.address} again. If it is lost for good"
-    if node.line.slots and (heirs := heirs_of(seen, node)):
-        option = "--takeover" if failover_obstacle(seen, heirs[0], force=True) else "--force"
+    if node.former_address or not node.address.host:
+        start = f"A new node has the address of node {node.line.id[:8]}. If the old one's files are lost for good"
+    if node.line.slots and not heirs_of(seen, node):
+        command = admin_command("fix", seen.asked, "--give-up-lost-slots")
         return (
-            f"{start} and no replica takes over, give up the writes that {heirs[0].address} lacks: "
-            f"shardkv-admin failover {seen.asked} {heirs[0].address} {option}"
+            f"{start}, as are its replicas, give up their keys: "
+            f"{recovery_command(seen) if needs_recovery(seen) else command}"
         )
-    if has_lost_most_voters(seen):
-        return f"{start}, as are most voters, choose new ones: shardkv-admin voters {seen.asked} --auto --force"
-    if node.line.slots:
-        return f"{start}, as are its replicas, give up their keys: shardkv-admin fix {seen.asked} --give-up-lost-slots"
-    return f"{start}, remove it: shardkv-admin remove-node {seen.asked} {node.line.id[:8]}"
+    if needs_recovery(seen):
+        return f"{start}, give up the writes that only the lost nodes have: {recovery_command(seen)}"
+    return f"{start}, remove it: {admin_command('remove-node', seen.asked, node.line.id[:8])}"
 
 
 def _wait(seen: Survey) -> str:
-    return f"To wait for that: until shardkv-admin check {seen.asked}; do sleep 1; done"
-
-
-def _redis_cli(node: NodeReport, port: int = 0) -> str:
-    return f"redis-cli -h {node.address.host} -p {port or node.address.port}"
+    return f"To wait for that: {waiting_command(seen.asked)}"
 
 
 def _fix(seen: Survey, node: NodeReport) -> str:
-    return f"Repair the slots and definitions: shardkv-admin fix {seen.asked}"
+    return f"Repair the slots and definitions: {admin_command('fix', seen.asked)}"
 
 
 def _for_uncovered_slots(seen: Survey, node: NodeReport) -> str:
     """The peers of a node that has dropped slots may still count them as its own, so ``fix`` has to ask that node."""
     dropped = (each.address for each in seen.nodes if each.own and each.own.slot_count < each.line.slot_count)
-    return f"Assign the slots: shardkv-admin fix {next(dropped, seen.asked)}"
+    return f"Assign the slots: {admin_command('fix', next(dropped, seen.asked))}"
 
 
 def _for_outage(seen: Survey, node: NodeReport) -> str:
@@ -86,23 +110,29 @@ def _for_disagreement(seen: Survey, node: NodeReport) -> str:
         known = {line.id: line for line in each.view or () if line.joined}
         for other in seen.nodes:
             if other.line.id not in known:
-                meeting = " ".join(Member(other.line.id, other.address, other.line.bus_port).meeting)
-                return f"Introduce {each.address} to the nodes that it does not know: {_redis_cli(each)} {meeting}"
+                meeting = Member(other.line.id, other.address, other.line.bus_port).meeting
+                command = redis_cli_command(each.address, *meeting)
+                return f"Introduce {each.address} to the nodes that it does not know: {command}"
         for line in known.values():
             if line.id not in members and not line.connected:
-                return f"Remove {line.address} from all nodes: shardkv-admin remove-node {each.address} {line.id[:8]}"
+                command = admin_command("remove-node", each.address, line.id[:8])
+                return f"Remove node {line.id[:8]} from all nodes: {command}"
     return f"The nodes settle this themselves if they can reach each other's bus ports. {_wait(seen)}"
 
 
 def _for_unlinked_replica(seen: Survey, node: NodeReport) -> str:
-    for primary in seen.nodes:
-        if primary.line.id == node.line.primary and primary.failure is not None:
-            return for_lost_node(seen, primary)
-        if primary.line.id == node.line.primary and primary.is_unconfirmed:
-            return _for_refusal(seen, primary)
+    primary = seen.primary_of(node)
+    if node.has_disk_fault or node.phase == "loading":
+        return _for_refusal(seen, node)
+    if primary is None:
+        return _for_disagreement(seen, node)
+    if primary.failure is not None:
+        return for_lost_node(seen, primary)
+    if primary.is_unconfirmed or primary.phase == "loading":
+        return _for_refusal(seen, primary)
     return (
         f"If {node.address} stays without a link, correct the password, TLS option or firewall that its log points to, "
-        f"or remove it: shardkv-admin remove-node {seen.asked} {node.address}"
+        f"or remove it: {admin_command('remove-node', seen.asked, node.address)}"
     )
 
 
@@ -118,27 +148,27 @@ def _for_transaction(seen: Survey, node: NodeReport) -> str:
     if any(each.failure is not None and each.line.slots for each in seen.nodes):
         return _for_outage(seen, node)
     first = seen.nodes[0]  # any node passes the command on
-    return f"If a script holds the keys, end it: {_redis_cli(first, first.endpoint_port)} SCRIPT KILL"
+    place = Address(first.address.host, first.endpoint_port or first.address.port)
+    return f"If a script holds the keys, end it: {redis_cli_command(place, 'SCRIPT', 'KILL')}"
 
 
 def _for_refusal(seen: Survey, node: NodeReport) -> str:
     if node.phase in ("loading", "stopping"):
         return f"Let {node.address} finish {node.phase}, and start it if it ends. {_wait(seen)}"
     if node.has_disk_fault:
-        return f"Make room on the disk of {node.address}, or repair it. Then save: {_redis_cli(node)} BGSAVE"
-    if node.phase == "comparing" and node.quorum:
-        return (
-            f"Start the replicas of {node.address}. If one is lost for good, give up the writes that only it had, and "
-            f"set quorum again afterwards: shardkv-admin config {seen.asked} set durability local"
-        )
+        save = redis_cli_command(node.address, "BGSAVE")
+        return f"Make room on the disk of {node.address}, or repair it. Then save: {save}"
+    if node.is_unconfirmed:
+        return _for_outage(seen, node)
     has_majority = 2 * sum(each.failure is None for each in seen.nodes) > len(seen.nodes)
     if node.lacks_replicas and has_majority:
         return (
             f"Bring the replicas of {node.address} back, or lower min-replicas-to-write, or add a replica: "
-            f"shardkv-admin add-node NEW_HOST:PORT {seen.asked} --replica-of {node.address}"
+            + admin_command("add-node", "NEW_HOST:PORT", seen.asked, "--replica-of", node.address)
         )
     if node.is_full:
-        return f"Delete keys, add a host, or raise the limit: shardkv-admin config {seen.asked} set maxmemory BYTES"
+        command = admin_command("config", seen.asked, "set", "maxmemory", "BYTES")
+        return f"Delete keys, add a host, or raise the limit: {command}"
     return _for_outage(seen, node)
 
 
@@ -159,17 +189,17 @@ REMEDIES: Final[dict[str, Callable[[Survey, NodeReport], str]]] = {
     "durability": _for_refusal,
     "refuses-writes": _for_refusal,
     "copying": lambda seen, node: f"The replicas catch up by themselves. {_wait(seen)}",
-    "data": lambda seen, node: f"Give the replica a full sync: shardkv-admin resync {node.address}",
+    "data": lambda seen, node: f"Give the replica a full sync: {admin_command('resync', node.address)}",
     "not-compared": lambda seen, node: (
         "Upgrade nodes before 0.6.0, and compare again as a user who may run SYNC: "
-        f"shardkv-admin check {seen.asked} --data --timeout 60"
+        f"{admin_command('check', seen.asked, '--data')} --timeout 60"
     ),
     "certificate": lambda seen, node: (
         f"Give {node.address} a good certificate, also in its configuration file: "
-        f"{_redis_cli(node)} CONFIG SET tls-cert-file CERT_FILE tls-key-file KEY_FILE"
+        + redis_cli_command(node.address, "CONFIG", "SET", "tls-cert-file", "CERT_FILE", "tls-key-file", "KEY_FILE")
     ),
     "endpoint": lambda seen, node: (
         f"Give {node.address} an endpoint port, also in its configuration file: "
-        f"{_redis_cli(node)} CONFIG SET endpoint-port FREE_PORT"
+        + redis_cli_command(node.address, "CONFIG", "SET", "endpoint-port", "FREE_PORT")
     ),
 }

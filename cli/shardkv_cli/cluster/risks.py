@@ -7,15 +7,16 @@ whatever their roles, so nothing is said about it.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from functools import partial
 from typing import Final, NamedTuple
 
+from ..shell_commands import admin_command, redis_cli_command
 from .placement import overlap
 from .plan import FEWEST_VOTERS
 from .survey import NodeReport, Survey
 from .voters import best_voters
 
 KINDS: Final = frozenset({"ineligible", "host-votes", "host-nodes", "host-shard", "host-replicas"})
-_ADD: Final = "shardkv-admin add-node NEW_HOST:PORT"
 
 
 class Risk(NamedTuple):
@@ -81,6 +82,10 @@ def voters_of(seen: Survey) -> list[NodeReport]:
     return [node for node in seen.nodes if node.votes] or [node for node in seen.nodes if node.line.slots]
 
 
+def _add_node(seen: Survey, *options: object) -> str:
+    return admin_command("add-node", "NEW_HOST:PORT", seen.asked, *options)
+
+
 def _places(nodes: Sequence[NodeReport]) -> tuple[str, ...]:
     return tuple(str(node.address) for node in nodes)
 
@@ -106,7 +111,7 @@ def _outside_the_set(replica: NodeReport, primary: NodeReport) -> Obstacle | Non
     if not primary.quorum or replica.is_in_sync_with(primary):
         return None
     if not replica.quorum:
-        repair = f"run shardkv-admin config {primary.address} set durability quorum"
+        repair = f"run {admin_command('config', primary.address, 'set', 'durability', 'quorum')}"
         return Obstacle(f"it lacks its primary's durability quorum, so it never joins the in-sync set ({repair})")
     if primary.durability != "agreed":
         return None  # the primary does not know its set
@@ -114,7 +119,7 @@ def _outside_the_set(replica: NodeReport, primary: NodeReport) -> Obstacle | Non
 
 
 def _setting(node: NodeReport, setting: str) -> str:
-    return f"run redis-cli -h {node.address.host} -p {node.address.port} CONFIG SET {setting}, and change its file too"
+    return f"run {redis_cli_command(node.address, 'CONFIG', 'SET', *setting.split())}, and change its file too"
 
 
 def failover_obstacle(seen: Survey, replica: NodeReport, *, force: bool = False) -> Obstacle | None:
@@ -176,11 +181,9 @@ def _crowded_voters(seen: Survey, domains: Sequence[_Domain]) -> Iterator[Risk]:
     if len(voters) < FEWEST_VOTERS or not any(node.line.primary for node in seen.nodes):
         return  # no failover is possible on any hosts, which other findings say
     for domain in (domain for domain in domains if domain.has_half_of(voters)):
-        repair = f"run shardkv-admin voters {seen.asked} --auto"
+        repair = f"run {admin_command('voters', seen.asked, '--auto')}"
         if len({getattr(node, domain.kind) for node in seen.nodes if node.line.joined}) < FEWEST_VOTERS:
-            repair = (
-                f"add a node {domain.preposition} a third {domain.kind} with {_ADD} {seen.asked}, and then {repair}"
-            )
+            repair = f"add a node {domain.preposition} a third {domain.kind} with {_add_node(seen)}, and then {repair}"
         elif any(other.has_half_of(best_voters(seen)) for other in domains if other.kind == domain.kind):
             repair = f"start the nodes that are down, and then {repair}"
         nodes = domain.among(voters)
@@ -197,7 +200,7 @@ def _crowded_nodes(seen: Survey, domains: Sequence[_Domain]) -> Iterator[Risk]:
             text = (
                 f"losing {domain} stops the cluster: it has {len(nodes)} of {len(members)} nodes, and durability "
                 f"quorum needs most of them (add {2 * len(nodes) + 1 - len(members)} {domain.preposition} other "
-                f"{domain.kind}s with {_ADD} {seen.asked})"
+                f"{domain.kind}s with {_add_node(seen)})"
             )
             yield Risk("host-nodes", text, _places(nodes))
 
@@ -214,8 +217,8 @@ def _too_few_replicas(seen: Survey, domains: Sequence[_Domain]) -> Iterator[Risk
         if vital := [str(domain) for domain, replicas in left.items() if 0 <= replicas < owner.min_replicas]:
             text = (
                 f"losing {' or '.join(vital)} stops the writes of {owner.address}'s shard, because "
-                f"min-replicas-to-write is {owner.min_replicas} (lower that, or add a replica elsewhere with {_ADD} "
-                f"{seen.asked} --replica-of {owner.address})"
+                f"min-replicas-to-write is {owner.min_replicas} (lower that, or add a replica elsewhere with "
+                f"{_add_node(seen, '--replica-of', owner.address)})"
             )
             yield Risk("host-replicas", text, _places(shard))
 
@@ -226,7 +229,7 @@ def _crowded_shards(seen: Survey, domains: Sequence[_Domain]) -> Iterator[Risk]:
     if owners and not any(node.line.primary for node in seen.nodes):
         text = (
             "losing a host loses the data of its primaries: none has a replica "
-            f"(for each, run {_ADD} {seen.asked} --replica-of PRIMARY)"
+            f"(for each, run {_add_node(seen, '--replica-of', 'PRIMARY')})"
         )
         yield Risk("host-shard", text, _places(owners))
     used: set[str] = set()
@@ -248,7 +251,7 @@ def _separation(
     owner, own = copies[0], copies[-1]
     if own.line.id in used:
         return "the exchange of replicas above repairs this too"
-    replicate = f"shardkv-admin replicate {seen.asked}"
+    replicate = partial(admin_command, "replicate", seen.asked)
     elsewhere = {node.line.id: node for node in owners if node.line.id not in domain.ids}
     free = [
         node for node in seen.nodes if node.line.id not in domain.ids and not node.failure and node.line.id not in used
@@ -257,10 +260,10 @@ def _separation(
     for node in free:
         if node.line.is_primary and not node.line.slots and not node.votes:
             used.add(node.line.id)
-            return f"run {replicate} {node.address} {owner.address}"
+            return f"run {replicate(node.address, owner.address)}"
     for node in free:
         other = elsewhere.get(node.line.primary or "")
         if other is not None and not _never_elected(node, other):
             used.update((node.line.id, own.line.id))
-            return f"run {replicate} {node.address} {owner.address}, and then {replicate} {own.address} {other.address}"
-    return f"{domain.preposition} another {domain.kind}, run {_ADD} {seen.asked} --replica-of {owner.address}"
+            return f"run {replicate(node.address, owner.address)}, and then {replicate(own.address, other.address)}"
+    return f"{domain.preposition} another {domain.kind}, run {_add_node(seen, '--replica-of', owner.address)}"

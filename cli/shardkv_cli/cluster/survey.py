@@ -6,13 +6,17 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
+from shardkv.cluster.failover.position import Position
+
 from ..access import Access
 from ..address import Address
-from ..client import Client, Unreachable, connect, each
+from ..client import Client, Refused, Unreachable, connect, each
 from ..exits import Failure
 from .view import NodeLine, keys_in, parse_info, parse_nodes
 
 _EXPIRY = re.compile(r"^tls_(\w+)_cert_expires_in_seconds:(-?[1-9]\d*)", re.MULTILINE)  # Valkey has 0 for none
+_FOLLOWER = re.compile(r"^slave\d+:ip=([^,]+),port=([1-9]\d*),state=online", re.MULTILINE)
+_FORMER = re.compile(r"(\w+)=([^,]+):(\d+)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +62,14 @@ class NodeReport:
     good_replicas: int | None = None  #: those that count for ``min_replicas``
     is_full: bool = False  #: it is above its ``maxmemory``, and has no key that it may evict
     doubts: tuple[tuple[str, str], ...] = ()  #: ranges of slots that it has offered, each with its silent target's id
+    refuses_tool: bool = False  #: its ``failure`` is an error reply, so it runs
+    save_failed: bool = False  #: its last snapshot has failed
+    followers: tuple[Address, ...] = ()  #: whatever replicates from it, whether or not that is a member
+    # Versions before 0.9.0 report none of the following.
+    last_write: Position | None = None
+    wanted_replicas: int = 0  #: its ``cluster-replicas``
+    host_change: str = ""  #: its ``cluster-host-change``
+    former_address: Address | None = None  #: where it was, if a new node answers there now
 
     @property
     def lacks_replicas(self) -> bool:
@@ -100,7 +112,7 @@ class NodeReport:
     @property
     def host(self) -> str:
         """Its failure domain: the address that its peers know, even if it was asked at another."""
-        return self.line.host or self.address.host
+        return self.line.host or (self.former_address or self.address).host
 
     @property
     def own(self) -> NodeLine | None:
@@ -133,6 +145,14 @@ class Survey:
     asked: Address
     nodes: tuple[NodeReport, ...]
 
+    @property
+    def wanted_replicas(self) -> int:
+        """The number of replicas that the cluster has stored for its shards, or 0 if it has none."""
+        return max((node.wanted_replicas for node in self.nodes), default=0)
+
+    def primary_of(self, replica: NodeReport) -> NodeReport | None:
+        return next((node for node in self.nodes if node.line.id == replica.line.primary), None)
+
     def live_shards(self) -> list[list[NodeReport]]:
         """Each live primary that has slots, followed by its live replicas."""
         shards = {node.line.id: [node] for node in self.nodes if node.line.slots and node.is_live}
@@ -152,6 +172,8 @@ async def survey(address: Address, access: Access) -> Survey:
     except Unreachable as failure:
         raise Unreachable(f"{failure.message}; any other node of the cluster will do") from None
 
+    former: dict[str, Address] = {}
+
     async def ask(line: NodeLine) -> NodeReport:
         # A node that was never met does not know its own address, and reports peers by the loopback address of the
         # MEET.
@@ -164,10 +186,13 @@ async def survey(address: Address, access: Access) -> Survey:
             async with connect(place, access) as client:
                 view = await read_view(client)
                 if any(own.myself and own.id != line.id for own in view):
+                    former[line.id] = place
                     return NodeReport(line, place, failure=f"is no longer node {line.id[:8]}: it has a new id")
                 info = parse_info(await client.text("CLUSTER", "INFO"))
                 text = await client.text("INFO")
                 facts = parse_info(text)
+                for node, host, port in _FORMER.findall(facts.get("shardkv_former_addresses", "")):
+                    former[node] = Address(host, int(port))
                 good = int(facts["min_slaves_good_slaves"]) if "min_slaves_good_slaves" in facts else None
                 return NodeReport(
                     line,
@@ -200,13 +225,19 @@ async def survey(address: Address, access: Access) -> Survey:
                     doubts=tuple(re.findall(r"([\d-]+)=(\w+)", info.get("cluster_slots_in_doubt", ""))),
                     certificates=tuple((kind, int(seconds)) for kind, seconds in _EXPIRY.findall(text)),
                     certificate_problem=facts.get("tls_cert_problem", ""),
+                    save_failed=facts.get("rdb_last_bgsave_status") == "err",
+                    followers=tuple(Address(host, int(port)) for host, port in _FOLLOWER.findall(text)),
+                    last_write=_last_write(facts),
+                    wanted_replicas=int(facts.get("shardkv_wanted_replicas", "0")),
+                    host_change=facts.get("shardkv_host_change", ""),
                 )
         except Failure as failure:
-            return NodeReport(line, place, failure=failure.message)
+            return NodeReport(line, place, failure=failure.message, refuses_tool=isinstance(failure, Refused))
 
     reports = [report for report in await each(lines, ask) if isinstance(report, NodeReport)]
     # Drop flags that depend on which node was queried, to keep the output stable.
     bare = [replace(r, line=replace(r.line, flags=tuple(f for f in r.line.flags if f != "myself"))) for r in reports]
+    bare = [replace(node, former_address=former.get(node.line.id)) if node.failure else node for node in bare]
     return Survey(address, tuple(replace(node, votes=node.line.id in voters) for node in in_order(bare)))
 
 
@@ -226,6 +257,11 @@ async def _min_replicas(client: Client, good: int) -> int:
         return int(options["min-replicas-to-write"])
     error = await client.refusal("FUNCTION", "DELETE", "")  # a write that needs no slot
     return good + 1 if error is not None and error.code == "NOREPLICAS" else 1
+
+
+def _last_write(facts: Mapping[str, str]) -> Position | None:
+    found = re.match(r"term=(\d+),epoch=(\d+),offset=(\d+)", facts.get("shardkv_last_write", ""))
+    return None if found is None else Position(int(found[2]), int(found[3]), term=int(found[1]))
 
 
 def _is_full(facts: Mapping[str, str]) -> bool:

@@ -10,6 +10,7 @@ from ..access import Access
 from ..address import Address
 from ..client import Client, connect, each
 from ..exits import Failure
+from ..shell_commands import admin_command
 from .placement import overlap
 from .plan import FEWEST_VOTERS, choose_voters
 from .survey import NodeReport, Survey, read_voters
@@ -41,7 +42,7 @@ async def set_voters(places: Sequence[Address], ids: Sequence[str], access: Acce
         if trio.current_time() > deadline:
             raise Failure(
                 f"the nodes have not agreed on the new voters; the log of {places[0]} says why. To finish, run "
-                f"shardkv-admin voters {places[0]} {' '.join(each[:8] for each in ids)}"
+                + admin_command("voters", places[0], *(each[:8] for each in ids))
             )
         await trio.sleep(_POLL_SECONDS)
 

@@ -53,6 +53,7 @@ def model_of(seen: Survey, lost: Collection[str] = (), strangers: Collection[Add
         tuple(_member(node, node.line.id in lost) for node in seen.nodes),
         doubts=tuple(finding.text for finding in reasons_to_wait(seen, lost)),
         strangers=tuple(sorted(strangers)),
+        wanted_replicas=seen.wanted_replicas,
     )
 
 

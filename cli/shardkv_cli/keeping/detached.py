@@ -13,6 +13,7 @@ from ..cluster.check import examine
 from ..cluster.survey import Survey, survey
 from ..exits import Failure, run
 from ..render import emit, nodes_table, show
+from ..shell_commands import admin_command, stopping_command
 from .companion import POLL_SECONDS, WHOLE_SECONDS, how_to_reach
 
 
@@ -27,7 +28,7 @@ async def until_healthy(place: Address, access: Access) -> Survey:
             return seen
         if late:
             raise Failure(
-                f"the cluster runs but is not healthy: {serious[0]} (shardkv-admin check {place} has details)"
+                f"the cluster runs but is not healthy: {serious[0]} ({admin_command('check', place)} has details)"
             )
         await trio.sleep(POLL_SECONDS)
 
@@ -44,6 +45,6 @@ def show_cluster(place: Address, access: Access, folder: Path, *, was_running: b
         node.endpoint_port for node in seen.nodes if node.endpoint_port and node.address.host == place.host
     ):
         show(f"Applications connect to redis://{Address(place.host, ports[0])}, or to any other endpoint port.")
-    show(how_to_reach(place), f"Stop it with: shardkv-admin down --dir {folder}")
+    show(how_to_reach(place), f"Stop it with: {stopping_command(folder)}")
     if shutil.which("redis-cli") is None:
         show("redis-cli is missing here: it comes with the package redis-tools, elsewhere called redis")

@@ -9,6 +9,7 @@ import trio
 from ..access import Access
 from ..address import Address
 from ..client import Client, connect
+from ..cluster.copies import why_irreplaceable
 from ..cluster.failover import promote_replica
 from ..cluster.forming import examine_one
 from ..cluster.members import attach, forget_everywhere, join, remove_from_cluster, reset
@@ -32,6 +33,8 @@ async def carry_out(step: Step, seen: Survey, access: Access) -> None:
     """Execute a step on the cluster in ``seen``. Raises Failure."""
     nodes = {node.line.id: node for node in seen.nodes}
     match step:
+        case Attach(member) | Release(member) | Forget(member) if reason := why_irreplaceable(seen, nodes[member.id]):
+            raise Failure(f"{reason}; check says what to do")
         case Join(place):
             await admit(place, seen, access)
         case Attach(spare, primary):

@@ -26,6 +26,8 @@ from ..launcher.plan import LaunchPlan, plan_launch
 
 #: The node options that enable per-slot load statistics.
 COUNTING: Final = ("--cluster-slot-stats-enabled", "yes")
+#: The role of a node that has run before.
+PREVIOUS_ROLE: Final = "previous role"
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +75,7 @@ def plan_home(
         earlier += 1
     roles = ["spare"] * shape.spares if joins else shape.roles()
     if earlier and roles:
-        roles = ["previous role"] * earlier + ["spare"] * (len(roles) - earlier)
+        roles = [PREVIOUS_ROLE] * earlier + ["spare"] * (len(roles) - earlier)
     newborn = None if earlier or joins or shape.hosts > 1 else shape
     file, _ = kept_file_and_port(folder)
     return Home(plan_launch(len(roles), port, folder, options, command, file), roles, newborn)

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial, reduce
@@ -15,10 +14,12 @@ from ..access import Access
 from ..address import Address
 from ..client import Closed, NoAnswer, Refused, Unreachable, all_or_first_failure, connect, each, is_loading
 from ..cluster import create
-from ..cluster.change_options import find
+from ..cluster.change_options import find, names_of
+from ..cluster.configuration import options_for_new_nodes
 from ..cluster.failover import require_electable
 from ..cluster.forecast import Forecast
 from ..cluster.forming import examine_one
+from ..cluster.intentions import HOST_CHANGE, WANTED_REPLICAS, Change, store
 from ..cluster.members import all_nodes_see, join_or_reset, reset
 from ..cluster.migration.atomic import ENDED, jobs_of
 from ..cluster.placement import most_shards
@@ -30,10 +31,11 @@ from ..cluster.survey import NodeReport, Survey, read_view, survey
 from ..cluster.voters import knows_voters
 from ..exits import Failure
 from ..render import show
+from ..shell_commands import admin_command
 from ..waiting import TimedOut, until
 from .assessment import model_of, reasons_to_wait
 from .execution import carry_out
-from .host_checks import require_access, require_as_safe, require_fit, require_others_up
+from .host_checks import require_access, require_as_safe, require_fit, require_others_up, vital_host
 from .host_note import Note, read_note, remove_note, write_note
 from .host_rules import data_nodes, goal_for, rules_for, usual_replicas
 from .model import ClusterModel, Forget, HandOver, Join, Member, MoveSlots, Step
@@ -43,7 +45,8 @@ from .planner import LONGEST_PLAN, Goal, Idle, Rule, next_step, plan
 _QUIET_SECONDS: Final = 10.0
 #: How long the nodes may take to see that a node has joined, or that an emptied shard replicates another.
 _GOSSIP_SECONDS: Final = 10.0
-#: How long nodes that leave still redirect clients after the last other step.
+#: How long nodes that leave stay members after the last other step. Versions before 0.9.0 redirect clients only for so
+#: long, and a change of hosts that this one has displaced can end its step meanwhile.
 _REDIRECT_SECONDS: Final = 2.0
 #: How often in a row a step may fail. Nodes also change roles by themselves, and refuse commands while they load.
 _ATTEMPTS: Final = 3
@@ -59,6 +62,8 @@ class HostPlan:
     after: ClusterModel
     memory: Sequence[Forecast]
     note: Note
+    before: ClusterModel | None = None
+    left_out: Sequence[Address] = ()  #: new nodes that would give their host too many of all nodes
 
 
 class HostChange:
@@ -75,6 +80,10 @@ class HostChange:
         self._leaving: set[str] = set()
         #: The ids of the nodes that had failed when the plan was made. A node that fails later is waited for.
         self._failed: set[str] | None = None
+        #: The ids of the nodes that the plan counts on, and of those that have joined by it.
+        self._members: set[str] = set()
+        self._change = " ".join(str(Change(new, old_host)).split())
+        self._is_stored = False  #: the cluster has recorded that this change is running
 
     # Planning
 
@@ -82,7 +91,8 @@ class HostChange:
         """Make the plan and verify it, without changing anything."""
         seen, note = await self._first_look()
         joined, strangers = await self._sort_new_nodes(self._new, seen)
-        self._find_leaving(seen, joined, may_be_done=note is not None or bool(joined and not strangers))
+        has_begun = note is not None or any(node.host_change == self._change for node in seen.nodes)
+        self._find_leaving(seen, joined, may_be_done=has_begun or bool(joined and not strangers))
         staying = [node for node in seen.nodes if node.is_live and node.line.id not in self._leaving]
         # A node that joins never hears of failed ones, so the node that knows most is asked from now on.
         contact = max(staying or seen.nodes, key=lambda node: len(node.view or ()))
@@ -92,12 +102,16 @@ class HostChange:
         except Failure as failure:
             raise Failure(f"{failure.message} (nothing was changed)") from None
         self._failed = self._lost(seen)
-        nodes = {node.line.id: node for node in seen.nodes} | await self._examine(strangers, contact)
+        self._members = {node.line.id for node in seen.nodes}
         before = self._model(seen)
+        count = self._how_many_join(before, strangers, len(joined)) if contact.quorum else len(strangers)
+        strangers, left_out = strangers[:count], [node.address for node in strangers[count:]]
+        settings = await options_for_new_nodes(self._contact, self._access)
+        nodes = {node.line.id: node for node in seen.nodes} | await self._examine(strangers, contact, settings)
         spares = (Member(node.id, node.address, zone=node.zone) for node in strangers)
         model = replace(before, members=(*before.members, *spares))
         if replicas is None:
-            replicas = note.replicas if note else await self._usual_replicas(seen, model)
+            replicas = seen.wanted_replicas or (note.replicas if note else await self._usual_replicas(seen, model))
         grows, shrinks = self._old_host is None, not self._new
         if shrinks:
             require_others_up(model)
@@ -112,10 +126,20 @@ class HostChange:
             raise Failure(f"the plan has more than {LONGEST_PLAN} steps (nothing was changed)")
         after = reduce(lambda state, step: step.after(state), steps, model)
         require_as_safe(before, after, goal, reports)
-        memory = await require_fit(model, steps, nodes, self._access)
+        memory = await require_fit(model, steps, nodes, self._access, {node.address: settings for node in strangers})
         steps = (*(Join(node.address, "it is new") for node in strangers), *steps)
         await require_access(reports, steps, self._access)
-        return HostPlan(goal, rules, steps, after, memory, Note(replicas, contact.address, contact.line.id))
+        note = Note(replicas, contact.address, contact.line.id)
+        return HostPlan(goal, rules, steps, after, memory, note, before, left_out)
+
+    def _how_many_join(self, model: ClusterModel, strangers: Sequence[NewNode], joined: int) -> int:
+        """With quorum durability, a larger host that replaces another must stay below half of all nodes."""
+        if self._old_host is not None and not vital_host(model.members):
+            staying = [member for member in model.members if not member.leaving]
+            for count in reversed(range(max(0, len(self._leaving) - joined), len(strangers) + 1)):
+                if not vital_host([*staying, *strangers[:count]]):
+                    return count
+        return len(strangers)
 
     async def _first_look(self) -> tuple[Survey, Note | None]:
         """The cluster, and the note of an interrupted run in it."""
@@ -153,10 +177,10 @@ class HostChange:
             return
         hosts, names = {node.host for node in seen.nodes}, {self._old_host.strip("[]")}
         if not names & hosts:
-            with suppress(OSError, UnicodeError):
-                names = {str(entry[4][0]) for entry in socket.getaddrinfo(min(names), None)}
-        if names & {place.host for place in self._new}:
-            names.add("")  # On a host that was set up anew, the old nodes have lost their addresses to the new ones.
+            names = names_of(self._old_host)
+        if not any(node.host in names for node in seen.nodes if node.line.id not in joined):
+            # The old nodes of a reinstalled host have lost their addresses, and nobody may remember those.
+            names.add("")
         self._leaving = {node.line.id for node in seen.nodes if node.host in names} - joined
         if not self._leaving and not may_be_done:
             listed = ", ".join(sorted(hosts - {""}))
@@ -164,13 +188,21 @@ class HostChange:
                 f"{self._old_host!r} is none of the cluster's hosts, which are {listed} (nothing was changed)"
             )
 
-    async def _examine(self, strangers: Sequence[NewNode], contact: NodeReport) -> dict[str, NodeReport]:
-        """The reports of the nodes that have yet to join, by their ids, if they can work with the cluster."""
+    async def _examine(
+        self, strangers: Sequence[NewNode], contact: NodeReport, settings: Mapping[str, str]
+    ) -> dict[str, NodeReport]:
+        """The reports of the nodes that have yet to join, by their ids, if they can work with the cluster. They
+        will take over its ``settings``."""
         if strangers:
             members = [NewNode(contact.line.id, contact.address, contact.line.bus_port), *strangers]
             show(*await require_compatible(members, self._access, replicas=True), err=True)
             await create.refuse_without_login(strangers, self._access)
-        return {node.id: (await survey(node.address, self._access)).nodes[0] for node in strangers}
+        reports = [(await survey(node.address, self._access)).nodes[0] for node in strangers]
+        if "min-replicas-to-write" in settings:
+            reports = [replace(node, min_replicas=contact.min_replicas) for node in reports]
+        if "maxmemory" in settings:
+            reports = [replace(node, is_full=False) for node in reports]
+        return {node.line.id: replace(node, quorum=contact.quorum) for node in reports}
 
     async def _usual_replicas(self, seen: Survey, model: ClusterModel) -> int:
         async with connect(self._contact, self._access) as client:
@@ -238,7 +270,7 @@ class HostChange:
         leaving = {str(node.address) for node in seen.nodes if node.line.id in self._leaving - lost}
         for finding in reasons_to_wait(seen, lost):
             if finding.kind == "open-slot":
-                raise Failure(f"{finding.text}; run shardkv-admin fix {seen.asked} first")
+                raise Failure(f"{finding.text}; run {admin_command('fix', seen.asked)} first")
             if finding.serious and not (finding.kind in ("copying", "unlinked") and leaving.issuperset(finding.nodes)):
                 return finding.text
         for node in seen.nodes:  # A primary counts a new replica only when that has acknowledged its stream.
@@ -261,7 +293,12 @@ class HostChange:
     async def carry_out(self, planned: HostPlan, report: Callable[[Step], None]) -> Survey:
         """Take steps until the goal is reached, and ``report`` each that is done. Returns the cluster afterwards."""
         write_note(self._command, planned.note)
+        seen = await self._stable()
+        self._require_plan_holds(planned, seen)
+        values = {WANTED_REPLICAS: str(planned.goal.replicas), HOST_CHANGE: self._change}
+        self._is_stored = await self._store(seen, values)
         for join in (step for step in planned.steps if isinstance(step, Join)):
+            self._require_plan_holds(planned, await survey(self._contact, self._access))
             await self._admit(join.node)
             report(join)
         if planned.note.contact_id in self._leaving:  # the cluster's only host is replaced
@@ -270,8 +307,11 @@ class HostChange:
         failures, quiet_since = 0, trio.current_time()
         while True:
             seen = await self._stable()
+            self._require_plan_holds(planned, seen)
             step = next_step(self._model(seen), planned.goal, planned.rules)
             if isinstance(step, Idle):
+                if self._is_stored and not await self._store(seen, {HOST_CHANGE: ""}):
+                    raise Failure("the cluster has not recorded that the change has finished")
                 remove_note(self._command)
                 return seen
             if (
@@ -291,6 +331,28 @@ class HostChange:
             failures, quiet_since = 0, quiet_since if isinstance(step, Forget) else trio.current_time()
             report(step)
 
+    async def _store(self, seen: Survey, values: Mapping[str, str]) -> bool:
+        places = [node.address for node in seen.nodes if node.view is not None and node.line.id not in self._lost(seen)]
+        return await store(places, values, self._access)
+
+    def _require_plan_holds(self, planned: HostPlan, seen: Survey) -> None:
+        """A plan rests on the cluster's members and settings. Roles may change, since each step is chosen anew."""
+        told = [node for node in seen.nodes if node.last_write is not None]
+        needed = self._members - self._leaving - (self._failed or set())
+        if self._is_stored and told and 2 * sum(node.host_change == self._change for node in told) <= len(told):
+            reason = "another change of hosts has begun, or this one was cancelled"
+        elif self._is_stored and told and all(node.wanted_replicas != planned.goal.replicas for node in told):
+            reason = f"{WANTED_REPLICAS} has changed"
+        elif missing := needed.difference(node.line.id for node in seen.nodes):
+            reason = f"{len(missing)} other node(s) have left the cluster"
+        elif extra := [str(node.address) for node in seen.nodes if node.view and node.line.id not in self._members]:
+            reason = f"other nodes have joined the cluster: {', '.join(extra)}"
+        else:
+            primaries = [node for node in seen.nodes if node.line.slots]
+            require_as_safe(planned.before or planned.after, planned.after, planned.goal, primaries)
+            return
+        raise Failure(f"the plan no longer holds, because {reason} (for a new plan, run the same command again)")
+
     async def _admit(self, place: Address) -> None:
         for _ in range(_ATTEMPTS - 1):
             with suppress(Closed, NoAnswer, Unreachable):
@@ -303,7 +365,9 @@ class HostChange:
         if not joined:
             async with connect(place, self._access) as client:
                 await reset(client, "HARD")  # If it has just been removed, its id is banned for a minute.
-            await join_or_reset(seen, await examine_one(place, self._access), None, self._access, may_vote=False)
+            member = await examine_one(place, self._access)
+            self._members.add(member.id)
+            await join_or_reset(seen, member, None, self._access, may_vote=False)
 
     async def _take(self, step: Step, seen: Survey) -> None:
         if isinstance(step, HandOver):

@@ -8,15 +8,16 @@ from dataclasses import replace
 from typing import Final
 
 from ..access import Access
+from ..address import Address
 from ..client import all_or_first_failure, connect, each
 from ..cluster.forecast import Forecast, forecast_memory, require_room
 from ..cluster.migration.mover import require_writable
 from ..cluster.migration.plan import Move
-from ..cluster.placement import flaws
+from ..cluster.placement import Placed, flaws
 from ..cluster.survey import NodeReport
 from ..exits import Failure
 from .election import keepers_in
-from .model import Attach, ClusterModel, Forget, HandOver, Join, Member, MoveSlots, SetVoters, Step
+from .model import Attach, ClusterModel, Forget, HandOver, Join, MoveSlots, SetVoters, Step
 from .planner import Goal
 
 #: The commands of each kind of step, with as many arguments as they need.
@@ -75,22 +76,30 @@ def require_as_safe(before: ClusterModel, after: ClusterModel, wants: Goal, node
             f"shards with {wants.replicas} replica(s) refuse writes, because min-replicas-to-write is {needed}: give a "
             "higher --replicas (nothing was changed)"
         )
-    if any(node.quorum for node in nodes) and (host := _vital_host(after.members)) and not _vital_host(before.members):
+    if any(node.quorum for node in nodes) and (host := vital_host(after.members)) and not vital_host(before.members):
         raise Failure(
             f"{host} would have at least half of all nodes, so with durability quorum its loss would stop the cluster "
             "(nothing was changed)"
         )
 
 
-def _vital_host(members: Sequence[Member]) -> str:
+def vital_host(members: Sequence[Placed]) -> str:
+    """The host that has at least half of these nodes, if there is one."""
     [(host, count)] = Counter(member.host for member in members).most_common(1)
     return host if 2 * count >= len(members) else ""
 
 
 async def require_fit(
-    model: ClusterModel, steps: Sequence[Step], nodes: Mapping[str, NodeReport], access: Access
+    model: ClusterModel,
+    steps: Sequence[Step],
+    nodes: Mapping[str, NodeReport],
+    access: Access,
+    settings: Mapping[Address, Mapping[str, str]] | None = None,
 ) -> list[Forecast]:
-    """Each node that gets keys has room for them, and accepts writes by then. Returns their memory afterwards."""
+    """Each node that gets keys has room for them, and accepts writes by then. Returns their memory afterwards.
+
+    ``settings`` are the options that nodes take over when they join.
+    """
     owners = {slot: nodes[owner.id] for owner in model.owners for slot in owner.slots}
     empty = {member.id for member in model.members if not member.slots and not member.primary}
     moved: list[Move] = []
@@ -102,9 +111,9 @@ async def require_fit(
         elif isinstance(step, Attach) and step.spare.id in empty:
             copied[step.spare.id] = [Move(slot, owners[slot], nodes[step.spare.id]) for slot in step.primary.slots]
         model = step.after(model)
-    forecasts = await forecast_memory(moved, access)
+    forecasts = await forecast_memory(moved, access, settings)
     replicas = {nodes[node].address for node in copied}
-    of_copies = await forecast_memory([move for moves in copied.values() for move in moves], access)
+    of_copies = await forecast_memory([move for moves in copied.values() for move in moves], access, settings)
     forecasts += [forecast for forecast in of_copies if forecast.address in replicas]
     require_room(forecasts)
     require_writable(moved)

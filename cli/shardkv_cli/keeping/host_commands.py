@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import chain
 from typing import Any
 
@@ -12,13 +13,18 @@ from ..access import Access, wait_option
 from ..address import Address, address_word, address_words
 from ..cluster.change_options import changing_options, confirmed, if_unfinished, print_lines
 from ..cluster.check import examine
+from ..cluster.placement import flaws
+from ..cluster.remedies import lost_nodes
 from ..exits import Failure, run
 from ..render import errors_as_json, finish, show
+from .assessment import model_of
 from .host_change import HostChange, HostPlan
 from .model import Forget, Step
 
 _replicas_option = click.option(
-    "--replicas", type=click.IntRange(min=0), help="Replicas of each shard; by default as many as the cluster has."
+    "--replicas",
+    type=click.IntRange(min=0),
+    help="Replicas of each shard from now on; by default the cluster's number.",
 )
 _wait_option = wait_option(600.0, "Timeout for the nodes to agree and to sync, before each step.")
 
@@ -81,7 +87,10 @@ def remove_host(
 
 
 def _run(verb: str, change: HostChange, replicas: int | None, *, yes: bool, dry_run: bool, as_json: bool) -> None:
+    taken: list[Step] = []
+
     def report(step: Step) -> None:
+        taken.append(step)
         if not as_json:
             show(f"Done: {step}", err=True)
 
@@ -93,6 +102,11 @@ def _run(verb: str, change: HostChange, replicas: int | None, *, yes: bool, dry_
             finish(verb, "planned", as_json, "Nothing was changed (--dry-run).", **_document(planned))
             return
         confirmed("Continue?", yes=yes or not planned.steps)
+        # The question may have been open for a long time.
+        if planned.steps and not yes and _texts(run(lambda: change.prepare(replicas))) != _texts(planned):
+            raise Failure(
+                "the cluster has changed since the plan was made: run the command again (nothing was changed)"
+            )
         with if_unfinished("to finish, run the same command again"):
             try:
                 seen = run(lambda: change.carry_out(planned, report))
@@ -100,11 +114,16 @@ def _run(verb: str, change: HostChange, replicas: int | None, *, yes: bool, dry_
                 raise Failure(failure.message.removesuffix(" (nothing was changed)")) from None
     warnings = [finding.text for finding in examine(seen)]
     show(*(f"Warning: {text}" for text in warnings), err=True)
-    result = "done" if planned.steps else "nothing to do"
-    line = f"{result.capitalize()}: the cluster has {_shape(planned)}."
-    if any(isinstance(step, Forget) and not step.node.gone for step in planned.steps):
+    observed = replace(planned, steps=taken, after=model_of(seen, [node.line.id for node in lost_nodes(seen)]))
+    result = "done" if taken else "nothing to do"
+    line = f"{result.capitalize()}: the cluster has {_shape(observed)}."
+    if any(isinstance(step, Forget) and not step.node.gone for step in taken):
         line += " The nodes that have left are empty, and you can stop them."
-    finish(verb, result, as_json, line, **_document(planned), warnings=warnings)
+    finish(verb, result, as_json, line, **_document(observed), warnings=warnings)
+
+
+def _texts(planned: HostPlan) -> list[str]:
+    return [str(step) for step in planned.steps]
 
 
 def _shape(planned: HostPlan) -> str:
@@ -122,6 +141,11 @@ def _lines(planned: HostPlan) -> Iterator[str]:
     for shard in _document(planned)["shards"]:
         yield f"  {shard['primary']} has {shard['slots']} slots; replicas: {', '.join(shard['replicas']) or 'none'}"
     yield from (f"  {spare.address} stays a spare" for spare in planned.after.spares)
+    yield from (f"  {place} is left out, or its host would have half of all nodes" for place in planned.left_out)
+    has_zones = len({member.zone for member in planned.after.members}) > 1
+    for owner in planned.after.owners:
+        if has_zones and flaws([owner, *planned.after.replicas_of(owner)], planned.goal.replicas + 1).zone:
+            yield f"  copies of the shard of {owner.address} share a zone"
     yield from (f"  {forecast}" for forecast in planned.memory)
 
 
@@ -138,5 +162,6 @@ def _document(planned: HostPlan) -> dict[str, Any]:
             }
             for owner in sorted(after.owners, key=lambda owner: owner.address)
         ],
+        "left_out": list(map(str, planned.left_out)),
         "memory": [forecast.document() for forecast in planned.memory],
     }

@@ -1,7 +1,7 @@
 """What an interrupted ``add-host`` or ``remove-host`` leaves on this machine for its next run.
 
-The cluster itself shows which steps remain. But in the middle of a change, it does not show how many replicas a shard
-is meant to have, and the node that the command names may have left.
+The cluster itself shows which steps remain, but the node that the command names may have left it. The number of
+replicas counts only for a cluster that has stored none, such as one of a version before 0.9.0 (``intentions.py``).
 """
 
 from __future__ import annotations
@@ -50,7 +50,8 @@ def write_note(command: str, note: Note) -> None:
         path.with_suffix(".new").write_text(json.dumps(fields))
         path.with_suffix(".new").replace(path)
     except (OSError, RuntimeError) as error:
-        show(f"Warning: {error}. If this is interrupted, run it again with --replicas {note.replicas}.", err=True)
+        advice = f"run it again at {note.contact} with --replicas {note.replicas}"
+        show(f"Warning: {error}. If this is interrupted, {advice}.", err=True)
 
 
 def remove_note(command: str) -> None:

@@ -23,7 +23,15 @@ from statistics import median_high
 from shardkv.cluster.front import FRONT_SLOT
 from shardkv.cluster.voters.records import VOTERS_MAX
 
-from ..cluster.placement import Improvement, improvements, most_shards, next_failover, overlap, spreading_failovers
+from ..cluster.placement import (
+    Improvement,
+    improvements,
+    most_shards,
+    most_shards_apart,
+    next_failover,
+    overlap,
+    spreading_failovers,
+)
 from ..cluster.plan import FEWEST_PRIMARIES, FEWEST_VOTERS, PlanError, choose_voters
 from .model import Attach, ClusterModel, Forget, HandOver, Member, MoveSlots, SetVoters, Step
 from .planner import Goal, Rule
@@ -47,7 +55,8 @@ def goal_for(model: ClusterModel, replicas: int, *, grows: bool = False, shrinks
     """The shards that the staying nodes can hold. Raises PlanError if too few hosts or nodes would be left."""
     nodes, copies, shards = data_nodes(model), replicas + 1, len(model.owners)
     if grows:  # Only a node that is no replica can begin a shard.
-        return Goal(max(shards, min(most_shards(nodes, copies), sum(node.primary is None for node in nodes))), replicas)
+        possible = min(most_shards_apart(nodes, copies), sum(node.primary is None for node in nodes))
+        return Goal(max(shards, possible), replicas)
     holders = [member for member in model.members if member.slots or member.primary or member.gone]
     voting = len(_hosts(_staying(model.members)))
     if shrinks and voting < min(FEWEST_VOTERS, len(_hosts(model.members))):
@@ -182,7 +191,9 @@ def _place_left_overs(model: ClusterModel, wants: Goal) -> Step | None:
     smallest, largest = min(map(len, shards.values())), max(shards.values(), key=len)
     nodes = [node for node in unused if node.primary]
     # Spares stay spares if they are enough for a shard, or if one of them is to replace a witness.
-    if len(unused) <= wants.replicas and not any(witness.leaving for witness in _witnesses(model)):
+    staying, copies = data_nodes(model), wants.replicas + 1
+    lack_zones = most_shards_apart(staying, copies) <= len(primaries) < most_shards(staying, copies)
+    if (len(unused) < copies or lack_zones) and not any(witness.leaving for witness in _witnesses(model)):
         nodes = unused
     if len(largest) > max(smallest, wants.replicas) + 1:
         overlaps = {node: overlap(node, largest) for node in largest if node.primary}

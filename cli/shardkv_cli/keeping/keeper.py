@@ -43,7 +43,9 @@ class Limits:
 
 
 def default_goal(model: ClusterModel, shards: int | None, replicas: int | None, tolerance: float) -> Goal:
-    """The default goal: the current shape, with as many replicas as most shards have."""
+    """The default goal: the current shape, with the cluster's number of replicas, or else that of most shards."""
+    if replicas is None and model.wanted_replicas:
+        replicas = model.wanted_replicas
     usual = Counter(len(model.replicas_of(owner)) for owner in model.owners)
     return Goal(
         len(model.owners) if shards is None else shards,
@@ -113,6 +115,8 @@ class Keeper:
         model = model_of(seen, lost, strangers)
         if self._wants is None and not model.doubts:
             self._wants = self._wants_of(model)  # also on standby, so that the shape is known after a takeover
+        if self._wants is not None and model.wanted_replicas:  # An operator may have changed it.
+            self._wants = replace(self._wants, replicas=self._wants_of(model).replicas)
         step = await self._next(seen, model) if is_ours else self._stand_by(model)
         self._begun = isinstance(step, MoveSlots)
         if isinstance(step, Idle):

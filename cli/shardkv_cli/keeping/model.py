@@ -11,6 +11,7 @@ from typing import ClassVar, Final, Protocol, TypeAlias
 
 from ..address import Address
 from ..cluster.view import show_ranges, to_ranges
+from ..shell_commands import admin_command, redis_cli_command
 
 #: A slot's cost: CPU seconds per second, and bytes.
 Cost: TypeAlias = tuple[float, float]
@@ -57,6 +58,7 @@ class ClusterModel:
     doubts: tuple[str, ...] = ()
     strangers: tuple[Address, ...] = ()
     costs: Mapping[int, Cost] | None = field(default=None, hash=False)
+    wanted_replicas: int = 0  #: what the cluster has stored, or 0
 
     @property
     def owners(self) -> list[Member]:
@@ -118,7 +120,7 @@ class Join(_Change):
         return f"{self.node} joins as a spare"
 
     def back(self, friend: Address) -> str:
-        return f"shardkv-admin remove-node {friend} {self.node}"
+        return admin_command("remove-node", friend, self.node)
 
     def after(self, model: ClusterModel) -> ClusterModel:
         newcomer = Member(f"joined:{self.node}", self.node)
@@ -139,7 +141,7 @@ class Attach(_Change):
         return f"{self.spare.address} becomes a replica of {self.primary.address}"
 
     def back(self, friend: Address) -> str:
-        return f"shardkv-admin remove-node {self.primary.address} {self.spare.address}"
+        return admin_command("remove-node", self.primary.address, self.spare.address)
 
     def after(self, model: ClusterModel) -> ClusterModel:
         return model.but(replace(self.spare, primary=self.primary.id))
@@ -158,7 +160,7 @@ class Release(_Change):
         return f"{self.replica.address} leaves {self.primary.address} and becomes a spare"
 
     def back(self, friend: Address) -> str:
-        return f"shardkv-admin replicate {self.primary.address} {self.replica.address} {self.primary.address}"
+        return admin_command("replicate", self.primary.address, self.replica.address, self.primary.address)
 
     def after(self, model: ClusterModel) -> ClusterModel:
         return model.but(replace(self.replica, primary=None, votes=False))
@@ -173,10 +175,11 @@ class Forget(_Change):
     why: str
 
     def __str__(self) -> str:
-        return f"{self.node.address} is forgotten"
+        name = self.node.address if self.node.host else f"the former node {self.node.id[:8]}"
+        return f"{name} is forgotten"
 
     def back(self, friend: Address) -> str:
-        return f"shardkv-admin add-node {self.node.address} {friend}"
+        return admin_command("add-node", self.node.address, friend)
 
     def after(self, model: ClusterModel) -> ClusterModel:
         return replace(model, members=tuple(member for member in model.members if member.id != self.node.id))
@@ -195,7 +198,7 @@ class HandOver(_Change):
         return f"{self.replica.address} takes the place of {self.primary.address}"
 
     def back(self, friend: Address) -> str:
-        return f"shardkv-admin failover {self.replica.address} {self.primary.address}"
+        return admin_command("failover", self.replica.address, self.primary.address)
 
     def after(self, model: ClusterModel) -> ClusterModel:
         followers = [replace(member, primary=self.replica.id) for member in model.replicas_of(self.primary)]
@@ -219,9 +222,10 @@ class MoveSlots(_Change):
         return f"{len(self.slots)} slot(s) go from {self.source.address} to {self.target.address}: {ranges}"
 
     def back(self, friend: Address) -> str:
-        ranges = " ".join(f"{first} {last}" for first, last in to_ranges(self.slots))
-        place = f"-h {self.target.address.host} -p {self.target.address.port}"
-        return f"redis-cli {place} CLUSTER MIGRATESLOTS SLOTSRANGE {ranges} NODE {self.source.id}"
+        edges = (edge for pair in to_ranges(self.slots) for edge in pair)
+        return redis_cli_command(
+            self.target.address, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", *edges, "NODE", self.source.id
+        )
 
     def after(self, model: ClusterModel) -> ClusterModel:
         source = replace(self.source, slots=self.source.slots.difference(self.slots))
@@ -242,7 +246,7 @@ class SetVoters(_Change):
         return f"{', '.join(str(voter.address) for voter in self.voters)} become the voters"
 
     def back(self, friend: Address) -> str:
-        return f"shardkv-admin voters {friend} NODE..."
+        return admin_command("voters", friend, "NODE...")
 
     def after(self, model: ClusterModel) -> ClusterModel:
         ids = {voter.id for voter in self.voters}

@@ -26,7 +26,7 @@ from . import detached, shared_options
 from .companion import Companion, require_cluster, run_keeper_only
 from .dry_run import show_dry_run
 from .gathering import gather
-from .home import COUNTING, Shape, create_files, options_of, plan_home
+from .home import COUNTING, PREVIOUS_ROLE, Shape, create_files, options_of, plan_home
 from .keeper import Keeper, default_goal
 from .keeping_options import Keeping, folder_option, keeping_options
 
@@ -45,7 +45,7 @@ from .keeping_options import Keeping, folder_option, keeping_options
 @click.option(
     "--replicas",
     type=click.IntRange(min=0),
-    show_default="1 (2 for a single shard), or as many as most existing shards have",
+    show_default="1 (2 for a single shard), or the existing cluster's number",
     help="Replicas per primary.",
 )
 @click.option(
@@ -146,7 +146,8 @@ def up(
             homes = [node.home for node in plan.nodes]
             kept_options.begin_aofs(homes, shared)
             if seed is None:
-                shared_options.share(plan.folder, homes, shared, kept)
+                is_new = PREVIOUS_ROLE not in home.roles
+                shared_options.share(plan.folder, homes, shared, kept, shape.replicas if is_new else replicas)
 
         def launch(joined: Callable[[], None] = lambda: None) -> int:
             gathering = partial(gather, shape=shape, patience=wait, access=access) if hosts > 1 else None

@@ -23,6 +23,7 @@ from ..address import HIGHEST_PORT
 from ..exits import Failure, run
 from ..platforms import cores, host_memory, listener_on
 from ..render import emit, errors_as_json, show
+from ..shell_commands import stopping_command
 from . import background, kept_options
 from .node_files import LAUNCH_CONF, NODES_CONF, ports_in, write_launch_conf, write_node_confs
 from .plan import DEFAULT_PORT, NODE_COMMAND, LaunchPlan, plan_launch, read_options
@@ -60,7 +61,7 @@ def require_idle(plan: LaunchPlan) -> None:
         pids = ", ".join(str(one.pid) for one in earlier.living)
         raise Failure(
             f"processes of an earlier launch still run in {plan.folder} (pid {pids}); "
-            f"shardkv-admin down --dir {plan.folder} stops them"
+            f"{stopping_command(plan.folder)} stops them"
         )
     require_free_ports(plan)
 
@@ -199,7 +200,7 @@ def launch(
     if as_json:
         emit(document(plan))
     else:
-        show(f"All {len(plan.nodes)} node(s) answer. Stop them with: shardkv-admin down --dir {plan.folder}")
+        show(f"All {len(plan.nodes)} node(s) answer. Stop them with: {stopping_command(plan.folder)}")
 
 
 def plan_for_folder(

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import json
+import socket
 from contextlib import ExitStack
 
 import pytest
 import redis
 from click.testing import CliRunner
 from shardkv_cli.admin import main
-from shardkv_cli.keeping import execution, host_change
+from shardkv_cli.keeping import execution, host_change, host_commands
 
 from tests.support.forks import run_admin
-from tests.support.processes import Node
+from tests.support.ports import free_port
+from tests.support.processes import Node, wait_for
 from tests.wire.admin.test_remedies import ask
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
@@ -153,3 +155,81 @@ def test_commands_that_are_interrupted_after_every_step_finish(hosts, monkeypatc
     assert_sound(seed := hosts.places(2)[0], 3, 3 * size)
     repeat("add-host", *hosts.places(1), seed, "--replace", "127.0.0.3")
     assert_sound(seed, 3, 3 * size)
+
+
+def test_of_two_operators_who_each_remove_a_host_one_is_stopped(hosts, monkeypatch):
+    def remove_another(*_, **__):
+        assert run_admin("remove-host", seed, "127.0.0.3", "--yes").returncode == 0
+
+    seed = hosts.create(4, 1, 1)
+    monkeypatch.setattr(host_commands, "confirmed", remove_another)
+    assert "1 other node(s) have left" in admin("remove-host", seed, "127.0.0.4", code=1)["error"]
+    assert_sound(seed, 1, 3)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("option", "value", "reason"),
+    [
+        ("cluster-host-change", "-127.0.0.3", "another change of hosts has begun"),
+        ("cluster-replicas", 2, "cluster-replicas has changed"),
+        ("min-replicas-to-write", 2, "min-replicas-to-write is 2"),
+    ],
+)
+def test_a_change_of_hosts_stops_between_two_steps_if_its_plan_no_longer_holds(
+    hosts, monkeypatch, option, value, reason
+):
+    async def carry_out(*arguments):
+        await execution.carry_out(*arguments)
+        assert run_admin("config", seed, "set", option, value).returncode == 0
+
+    seed = hosts.create(4, 1, 1)
+    monkeypatch.setattr(host_change, "carry_out", carry_out)
+    assert reason in admin("remove-host", seed, "127.0.0.4", code=1)["error"]
+    monkeypatch.setattr(host_change, "carry_out", execution.carry_out)
+    admin("remove-host", seed, "127.0.0.4", "--replicas", 2)
+    assert len(ask(hosts.nodes[1][0], "CLUSTER", "NODES").splitlines()) == 3
+
+
+@pytest.mark.long
+def test_small_hosts_that_come_one_by_one_make_a_shard_within_the_clusters_maxmemory(hosts):
+    seed = hosts.create(3, 1, 2)
+    assert run_admin("config", seed, "set", "maxmemory", "1gb").returncode == 0
+    for number in (4, 5, 6):
+        assert admin("add-host", *hosts.start(number, 1, maxmemory="4mb"), seed)["replicas"] == 2
+    assert_sound(seed, 2, 6)
+
+
+def test_a_larger_host_replaces_one_whose_node_then_redirects_until_it_joins_again(hosts):
+    def is_endpoint_open():
+        with socket.socket() as probe:
+            return probe.connect_ex((old.host, port)) == 0
+
+    options = {"durability": "quorum", "endpoint_port": (port := free_port())}
+    hosts.create(3, 1, 2, **options)
+    [old], [seed] = hosts.nodes[1], hosts.places(2)
+    new = hosts.start(4, 1, **options) + hosts.start(4, 1, **options | {"endpoint_port": free_port()})
+    with old.client() as client:
+        done = admin("add-host", *new, seed, "--replace", old.host)
+        assert done["left_out"] == new[1:]
+        assert client("GET", "a").text == f"MOVED 15495 {done['shards'][0]['primary']}"
+    assert not is_endpoint_open()
+    admin("add-host", *hosts.places(1), seed, "--replace", "127.0.0.3")
+    wait_for(is_endpoint_open, 60)
+    assert_sound(seed, 1, 3)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("durability", ["local", "quorum"])
+def test_recover_gives_up_a_shard_without_a_copy_only_on_request(hosts, durability):
+    seed = hosts.create(3, 2, 1, durability=durability)
+    wait_for(lambda: sum(ask(node, "DBSIZE") for nodes in hosts.nodes.values() for node in nodes) == 2 * len(KEYS), 60)
+    kept = [ask(node, "DBSIZE") for node in hosts.nodes[1]]
+    for node in hosts.nodes[2] + hosts.nodes[3]:
+        node.kill()
+    words = ["recover", seed, "--give-up", "127.0.0.2", "--give-up", "127.0.0.3"]
+    assert "all nodes of 127.0.0.1 answer" in refusal(*words, "--give-up", "127.0.0.1")
+    assert "1 shard(s) have no copy left" in refusal(*words)
+    admin(*words, "--give-up-lost-slots")
+    assert run_admin("check", seed).returncode == 0
+    assert [ask(node, "DBSIZE") for node in hosts.nodes[1]] == kept

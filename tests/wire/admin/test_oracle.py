@@ -173,7 +173,7 @@ def test_problems_are_found_and_counted(start: Start) -> None:
     assert checked.returncode == 1
     assert {"uncovered", "open-slot", "disagreement"} <= kinds
     lines = admin("check", at(ports)[0]).stdout
-    assert "PROBLEM: 2 of 16384 slots are not covered: 0-1" in lines
+    assert "Cause: 2 of 16384 slots are not covered: 0-1" in lines
     assert f"127.0.0.1:{ports[1]} has open slots, migrating: 6000" in lines
 
 

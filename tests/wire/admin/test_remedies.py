@@ -206,6 +206,7 @@ def test_slots_are_not_given_up_before_their_owner_counts_as_failed(create):
     first, _, silent = create(cluster_node_timeout=600_000)
     silent.kill()
     assert "as failed, so its slots are not given up" in refusal("fix", place(first), "--give-up-lost-slots")
+    assert "as failed (nothing was" in refusal("recover", place(first), "--give-up", silent.host, "--wait", 0.1)
 
 
 def test_the_last_node_of_a_shard_is_led_back_into_service(create):
@@ -213,9 +214,7 @@ def test_the_last_node_of_a_shard_is_led_back_into_service(create):
     for node in lost:
         node.kill()
     wait_until_suspected([primary], 2)
-    for _ in ("the voters", *lost):
-        run(printed(primary, "durability"))
-    assert_healthy(primary)
+    assert_cured(primary, "durability")
 
 
 def test_a_replica_outside_the_in_sync_set_needs_a_takeover(cluster_nodes):
@@ -229,9 +228,10 @@ def test_a_replica_outside_the_in_sync_set_needs_a_takeover(cluster_nodes):
     wait_until_suspected([replica, witness], 1)
     said = refusal("failover", place(witness), place(replica), "--force")
     assert ("not in the in-sync set" in said, "loses the acknowledged writes" in said) == (True, True)
-    run(printed(witness, "unreachable unlinked"))
-    wait_for(lambda: "remove-node" in printed(witness, "unreachable"), 60)
-    assert_cured(witness, "unreachable")
+    for words in (["remove-node", place(witness), place(replica)], ["resync", place(replica)]):
+        assert "may have the only copy" in refusal(*words)
+        run(shlex.join(["shardkv-admin", *words, "--allow-data-loss", "--dry-run"]))
+    assert_cured(witness, "unreachable unlinked")
 
 
 def test_nodes_without_config_get_slots_only_once_they_have_a_replica(create, cluster_nodes):

@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 import pytest
+import redis
 import trio
 from click.testing import CliRunner
 from shardkv_cli.access import Access
@@ -46,6 +47,15 @@ def cluster(tmp_path):
         yield cluster
 
 
+def assert_endpoints_serve(cluster, hosts):
+    """redis-py verifies the address in the certificate."""
+    files = {"ssl_ca_certs": "ca.crt", "ssl_certfile": "client.crt", "ssl_keyfile": "client.key"}
+    tls = {name: str(cluster.folder / file) for name, file in files.items()} | {"ssl_check_hostname": True}
+    for host in hosts:
+        with redis.Redis(host.ip, cluster.port + 5, password=cluster.password, ssl=True, **tls) as endpoint:
+            assert endpoint.get("greeting") == b"hello"
+
+
 def voting_hosts(cluster):
     voters = json.loads(cluster.admin("voters", cluster.seed, "--json"))["voters"]
     return {voter["address"].split(":")[0]: voter["id"] for voter in voters}
@@ -60,8 +70,7 @@ def test_the_commands_of_the_manual_give_three_shards_with_a_copy_and_a_voter_on
     assert "may need 26,412 MB together" in cluster.hosts[0].output
     with cluster.connect(cluster.hosts[1].nodes[2]) as client:
         assert client.must("CONFIG", "GET", "port") == [b"port", b"0"]
-    with cluster.connect(f"127.0.0.2:{cluster.port + 5}") as endpoint:
-        assert endpoint.must("GET", "greeting") == b"hello"
+    assert_endpoints_serve(cluster, cluster.hosts)
 
 
 @pytest.mark.extended
@@ -71,6 +80,7 @@ def test_the_clients_of_the_manual_connect_and_its_fourth_host_comes_and_goes(cl
         assert [cluster.primaries_on(host) for host in hosts] == [1] * len(hosts)
         assert [len({node.split(":")[0] for node in shard}) for shard in cluster.shards()] == [3] * len(hosts)
         assert cluster.run(sys.executable, "-c", python) == "b'hello'"
+        assert_endpoints_serve(cluster, hosts)
 
     python, javascript = (cluster.localized(*blocks(PAGE, kind)) for kind in ("python", "js"))
     add, remove = blocks(PAGE, "text", "## Adding and removing a host")
@@ -91,7 +101,10 @@ def test_a_rebooted_cluster_survives_its_busiest_host_and_redis_cli_removes_a_vo
     first.stop(signal.SIGINT)
     assert cluster.primaries_on(first) == 0
     cluster.start(first)
-    assert f"has 2 of 3 primaries (run shardkv-admin failover {cluster.seed} --spread)" in cluster.wait_until_healthy()
+    assert (
+        f"has 2 of 3 primaries (run shardkv-admin failover {cluster.seed} --spread --tls"
+        in cluster.wait_until_healthy()
+    )
 
     busiest = max(cluster.hosts, key=cluster.primaries_on)
     busiest.kill()
@@ -103,7 +116,7 @@ def test_a_rebooted_cluster_survives_its_busiest_host_and_redis_cli_removes_a_vo
     voter = voting_hosts(cluster)[busiest.ip]
     cluster.redis_cli("--cluster", "del-node", cluster.seed, voter)
     assert voting_hosts(cluster)[busiest.ip] != voter
-    assert "because min-replicas-to-write is 1" in cluster.wait_until_healthy()
+    assert "1 shard(s) have fewer than the 2 replica(s)" in cluster.wait_until_healthy()
     [removed] = set(busiest.nodes).difference(*cluster.shards())
     with cluster.connect(removed) as client:
         client.must("CLUSTER", "RESET", "HARD")  # its id is banned for a minute

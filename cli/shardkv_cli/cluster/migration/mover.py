@@ -15,6 +15,7 @@ from ...access import Access
 from ...client import Client, Closed, connect, is_loading
 from ...exits import Failure
 from ...render import Progress
+from ...shell_commands import admin_command
 from ...waiting import until
 from ..survey import NodeReport
 from ..view import key_counts, parse_info, parse_nodes
@@ -45,7 +46,7 @@ def require_writable(moves: Sequence[Move]) -> None:
     """Raises Failure if slots would go to a node that refuses writes."""
     for target in {move.target.line.id: move.target for move in moves}.values():
         if target.write_refusal:
-            add = f"shardkv-admin add-node NEW_HOST:PORT {target.address} --replica-of {target.address}"
+            add = admin_command("add-node", "NEW_HOST:PORT", target.address, "--replica-of", target.address)
             advice = f". Wait until its replicas have synced, or run {add}" if target.lacks_replicas else ""
             raise Failure(
                 f"{target.address} would refuse writes to its new slots: {target.write_refusal}{advice} "

@@ -1,0 +1,177 @@
+"""Recognizes the trouble of whole hosts behind the findings of ``check``, and says what to do about it. No I/O."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Sequence
+from typing import Final
+
+from ..address import Address
+from ..shell_commands import admin_command, redis_cli_command, waiting_command
+from .findings import Cause, Finding
+from .intentions import HOST_CHANGE, WANTED_REPLICAS, Change, unfinished_change
+from .remedies import heirs_of, host_name, lost_nodes, needs_recovery, recovery_command
+from .risks import voters_of
+from .survey import NodeReport, Survey
+
+_REFUSALS: Final = frozenset({"not-ready", "durability", "refuses-writes"})
+_CHANGING_ROLES: Final = frozenset({"state", "disagreement", "conflict", "copying"})
+_STALLED: Final = _REFUSALS | _CHANGING_ROLES | {"unlinked", "not-compared"}
+#: What any node can show while others are missing.
+_OUTAGE: Final = _STALLED | {"unreachable", "failing", "transaction", "in-doubt"}
+#: One piece of advice asks for no more hosts than this.
+_MOST_NEW_HOSTS: Final = 4
+
+
+def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
+    """The causes that concern hosts, the most urgent first."""
+    full = {str(node.address) for node in seen.nodes if node.is_full}
+
+    def symptoms(kinds: Collection[str]) -> list[Finding]:
+        return [
+            finding
+            for finding in findings
+            if finding.kind in kinds and not (finding.kind == "refuses-writes" and full.intersection(finding.nodes))
+        ]
+
+    causes, silent = [], lost_nodes(seen)
+    if lost := [node for node in silent if not node.refuses_tool and _is_missed(seen, node)]:
+        causes.append(Cause([_describe_loss(seen, lost)], _advice_for_loss(seen, lost), symptoms(_OUTAGE)))
+    if hidden := [node for node in silent if node not in lost]:
+        lines = [f"this tool cannot ask {_named(seen, hidden)}, which may be running.", str(hidden[0].failure)]
+        advice = ["check the network from here, and this user's password and permissions there. Then check again."]
+        causes.append(Cause(lines, advice, symptoms({"unreachable"})))
+    if cut_off := cut_off_nodes(seen):
+        ports = ", ".join(map(str, sorted({node.line.bus_port for node in cut_off})))
+        text = f"the other nodes cannot reach {_named(seen, cut_off)}, although this tool can."
+        advice = [f"repair the network, also for the bus ports {ports}. Then wait:", waiting_command(seen.asked)]
+        causes.append(Cause([text], advice, symptoms(_OUTAGE)))
+    if faulty := [node for node in seen.nodes if node.has_disk_fault]:
+        error = faulty[0].not_ready.partition(": ")[2].partition(". ")[0]
+        text = f"{_named(seen, faulty)} cannot write to disk: {error}."
+        causes.append(Cause([text], _advice_for_disks(seen, faulty), symptoms(_STALLED)))
+    if causes:
+        return causes
+    alone = {str(shard[0].address) for shard in seen.live_shards() if len(shard) <= shard[0].min_replicas}
+    refusals = [finding for finding in symptoms(_REFUSALS) if alone.issuperset(finding.nodes)]
+    if change := unfinished_change(seen):
+        advice = ["unless its command still runs, finish it:", change.command(seen.asked)]
+        advice += ["Or leave the nodes as they are now:", admin_command("config", seen.asked, "set", HOST_CHANGE, "")]
+        text = "a change of hosts has begun, and has not finished."
+        return [Cause([text], advice, symptoms(_CHANGING_ROLES) + refusals)]
+    if short := [shard for shard in seen.live_shards() if len(shard) <= seen.wanted_replicas]:
+        text = f"{len(short)} shard(s) have fewer than the {seen.wanted_replicas} replica(s) of {WANTED_REPLICAS}."
+        return [Cause([text], _advice_for_missing_replicas(seen, short), refusals)]
+    return []
+
+
+def suspects(observer: NodeReport, node: NodeReport) -> bool:
+    """Whether a running node has heard nothing from another for a node timeout."""
+    return any(line.id == node.line.id and {"fail", "fail?"} & set(line.flags) for line in observer.view or ())
+
+
+def cut_off_nodes(seen: Survey) -> list[NodeReport]:
+    """The nodes that answer this tool, but not most voters."""
+    voters = voters_of(seen)
+    votes = Counter(line.id for voter in voters for line in voter.view or () if {"fail", "fail?"} & set(line.flags))
+    return [node for node in seen.nodes if node.failure is None and 2 * votes[node.line.id] > len(voters)]
+
+
+def _is_missed(seen: Survey, node: NodeReport) -> bool:
+    return _has_lost_files(node) or not node.line.connected or any(suspects(other, node) for other in seen.nodes)
+
+
+def _has_lost_files(node: NodeReport) -> bool:
+    return node.former_address is not None or "noaddr" in node.line.flags
+
+
+def _place(node: NodeReport) -> Address:
+    return node.former_address or node.address
+
+
+def _are_whole_hosts(seen: Survey, nodes: Sequence[NodeReport]) -> bool:
+    hosts = {node.host for node in nodes}
+    return "" not in hosts and sum(node.host in hosts for node in seen.nodes) == len(nodes)
+
+
+def _named(seen: Survey, nodes: Sequence[NodeReport]) -> str:
+    """For example "the host 10.0.0.3 (2 nodes)", or "the node 10.0.0.3:7000" if its host has other nodes."""
+    plural = "s" * (len(nodes) > 1)
+    if _are_whole_hosts(seen, nodes):
+        hosts = sorted({node.host for node in nodes})
+        return f"the host{'s' * (len(hosts) > 1)} {' and '.join(hosts)} ({len(nodes)} node{plural})"
+    return (
+        f"the node{plural} {', '.join(sorted(str(_place(node)) if node.host else host_name(node) for node in nodes))}"
+    )
+
+
+def _are_several(seen: Survey, nodes: Sequence[NodeReport]) -> bool:
+    return len({node.host for node in nodes} if _are_whole_hosts(seen, nodes) else nodes) > 1
+
+
+def _describe_loss(seen: Survey, lost: Sequence[NodeReport]) -> str:
+    wiped, down = [node for node in lost if _has_lost_files(node)], [node for node in lost if not _has_lost_files(node)]
+    parts = [f"{_named(seen, wiped)} came back without the old files"] if wiped else []
+    if down:
+        risk = ", and may have writes that the others lack" * _holds_up_shards(seen, lost)
+        parts.append(f"{_named(seen, down)} {'are' if _are_several(seen, down) else 'is'} unreachable{risk}")
+    return f"{', and '.join(parts)}."
+
+
+def _holds_up_shards(seen: Survey, lost: Sequence[NodeReport]) -> bool:
+    return needs_recovery(seen) or any(node.line.slots for node in lost)
+
+
+def _advice_for_loss(seen: Survey, lost: Sequence[NodeReport]) -> list[str]:
+    effect, command = _way_without(seen, lost)
+    if not (down := [node for node in lost if not _has_lost_files(node)]):
+        return [f"if those files are gone for good, {effect}:", command]
+    them, they_are = ("them", "they are") if _are_several(seen, down) else ("it", "it is")
+    return [
+        f"start {them} again, or repair the network. That gives up no write.",
+        f"If {they_are} gone for good, {effect}:",
+        command,
+    ]
+
+
+def _way_without(seen: Survey, lost: Sequence[NodeReport]) -> tuple[str, str]:
+    """What the command for nodes that never return does, and that command."""
+    if count := sum(bool(node.line.slots) and not heirs_of(seen, node) for node in lost):
+        return f"this gives up all keys of {count} shard(s), and the writes that others lack", recovery_command(seen)
+    if needs_recovery(seen):
+        return "this continues from the best remaining copies, and loses the writes that they lack", recovery_command(
+            seen
+        )
+    first = [node for node in lost if node.host == lost[0].host]
+    if (change := unfinished_change(seen)) and change.old_host == first[0].host:
+        return "this finishes the change of hosts", change.command(seen.asked)
+    if not _are_whole_hosts(seen, first):
+        return f"this removes {_named(seen, lost[:1])}", admin_command("remove-node", seen.asked, lost[0].line.id[:8])
+    if all(map(_has_lost_files, first)):
+        return "this fills the new nodes from the other hosts", Change(
+            sorted(map(_place, first)), first[0].host
+        ).command(seen.asked)
+    new = sorted(Address("NEW_HOST", _place(node).port) for node in first)
+    return f"start empty nodes on a NEW_HOST, and replace {first[0].host}", Change(new, first[0].host).command(
+        seen.asked
+    )
+
+
+def _advice_for_disks(seen: Survey, faulty: Sequence[NodeReport]) -> list[str]:
+    first = "make room on that disk or repair it, but delete nothing in appendonlydir."
+    if saves := [redis_cli_command(node.address, "BGSAVE") for node in faulty if node.save_failed]:
+        return [f"{first} Then save:", "; ".join(saves)]
+    return [f"{first} Then wait:", waiting_command(seen.asked)]
+
+
+def _advice_for_missing_replicas(seen: Survey, short: Sequence[Sequence[NodeReport]]) -> list[str]:
+    """Each missing copy of a shard needs a host of its own."""
+    lacks = [min(seen.wanted_replicas + 1 - len(shard), _MOST_NEW_HOSTS) for shard in short]
+    if sum(lacks) == 1:
+        command = admin_command("add-node", "NEW_HOST:PORT", seen.asked, "--replica-of", short[0][0].address)
+        return ["start an empty node, and add it:", command]
+    port, new = min(node.address.port for node in seen.nodes), list[Address]()
+    hosts = [f"NEW_HOST{number + 1}" for number in range(max(lacks))] if max(lacks) > 1 else ["NEW_HOST"]
+    for number, host in enumerate(hosts):
+        new += [Address(host, port + at) for at in range(sum(lack > number for lack in lacks))]
+    return [f"start empty nodes on {' and '.join(hosts)}, and add them:", Change(new, None).command(seen.asked)]

@@ -1,0 +1,84 @@
+"""Decides whether a cluster may give up its lost hosts, and from which copy each shard continues. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+
+from ..exits import Failure
+from .copies import is_ahead
+from .host_causes import suspects
+from .remedies import heirs_of, host_name, lost_nodes
+from .risks import voters_of
+from .survey import NodeReport, Survey
+from .view import show_ranges
+
+
+@dataclass(frozen=True, slots=True)
+class ShardPlan:
+    """A shard's present primary, and the copy from which it continues. That is None if no copy is left."""
+
+    primary: NodeReport
+    best: NodeReport | None
+
+    @property
+    def may_lose_writes(self) -> bool:
+        """A primary that has kept running has all writes, unless the lost nodes have replaced it unnoticed."""
+        return self.best is not self.primary or self.primary.is_unconfirmed or not self.primary.phase
+
+    def __str__(self) -> str:
+        slots = f"Slots {show_ranges(self.primary.line.slots)}"
+        if self.best is None:
+            return f"{slots} have no copy left. All their keys are lost, and the other shards get these slots."
+        risk = "Any write that only the lost nodes have is lost." if self.may_lose_writes else "No write is lost."
+        return f"{slots} continue from {self.best.address} ({self.best.keys} keys). {risk}"
+
+
+def plan_shards(seen: Survey) -> list[ShardPlan]:
+    """The plan for each shard that has slots."""
+    return [ShardPlan(node, _best_copy(seen, node)) for node in seen.nodes if node.line.slots]
+
+
+def _best_copy(seen: Survey, primary: NodeReport) -> NodeReport | None:
+    """A restarted primary that cannot tell its last write stays for now. It compares its data with the replicas' by
+    itself once the lost nodes are forgotten."""
+    heir = next(iter(heirs_of(seen, primary)), None)
+    if primary.failure is not None:
+        return heir
+    is_known = primary.last_write is not None and (primary.last_write.offset or not primary.keys)
+    return heir if heir and primary.phase == "comparing" and is_known and is_ahead(heir, primary) else primary
+
+
+def require_named(seen: Survey, hosts: Collection[str]) -> None:
+    """Raises Failure unless these are the hosts of the nodes that do not answer."""
+    lost = lost_nodes(seen)
+    if running := next((node for node in lost if node.refuses_tool), None):
+        raise Failure(f"a node that runs is not given up: {running.failure} (nothing was changed)")
+    if not lost:
+        raise Failure("all nodes of the cluster answer, so no host is given up (nothing was changed)")
+    silent = set(map(host_name, lost))
+    if others := ", ".join(sorted(silent.difference(hosts))):
+        raise Failure(f"nodes of {others} do not answer: start them, or name them with --give-up (nothing was changed)")
+    if healthy := ", ".join(sorted({node.host for node in seen.nodes}.intersection(hosts) - silent)):
+        raise Failure(f"all nodes of {healthy} answer, so they are not given up (nothing was changed)")
+
+
+def obstacles(seen: Survey) -> Iterator[str]:
+    """Why the best copies cannot be chosen yet."""
+    survivors = [node for node in seen.nodes if node.failure is None]
+    voters = [node for node in voters_of(seen) if node.failure is None]
+    for node in lost_nodes(seen):
+        for voter in voters:
+            if any(line.id == node.line.id for line in voter.view or ()) and not suspects(voter, node):
+                yield f"{voter.address} does not count node {node.line.id[:8]} of {host_name(node)} as failed"
+        # Only the voters watch all nodes.
+        if not voters and node.line.connected and not any(suspects(other, node) for other in survivors):
+            yield f"no node counts {node.address} as failed"
+    for node in survivors:
+        if node.phase == "loading":
+            yield f"{node.address} is loading its data"
+        if node.own is not None and (node.own.primary, node.own.slots) != (node.line.primary, node.line.slots):
+            yield f"{node.address} and {seen.asked} disagree about its role or its slots"
+        for voter in voters:
+            if any(line.id == node.line.id and not line.connected for line in voter.view or ()):
+                yield f"{voter.address} has no link to {node.address}"
