@@ -232,6 +232,12 @@ def _cluster(ctx: Context, facts: Facts) -> Fields:
     if cluster is not None:
         yield "cluster_lateness_ms", int(1000 * cluster.machine.lateness)
         yield "cluster_dropped_messages", cluster.machine.dropped_messages
+    if cluster is not None and len(cluster.view.nodes) > 1 and _mode(ctx, facts) == "cluster":
+        position = cluster.machine.position
+        yield "shardkv_last_write", f"term={position.term},epoch={position.epoch},offset={position.offset}"
+        yield "shardkv_wanted_replicas", ctx.config.cluster_replicas
+        yield "shardkv_host_change", " ".join(ctx.config.cluster_host_change.split())
+        yield "shardkv_former_addresses", ",".join(map("=".join, ctx.sharding.former_addresses.items()))
     if cluster is not None and ctx.config.endpoint_port:
         yield from cluster.endpoint_statistics()
     transactions = ctx.sharding.transactions
