@@ -161,7 +161,7 @@ def _for_refusal(seen: Survey, node: NodeReport) -> str:
     if node.is_unconfirmed:
         return _for_outage(seen, node)
     has_majority = 2 * sum(each.failure is None for each in seen.nodes) > len(seen.nodes)
-    if node.lacks_replicas and has_majority:
+    if node.lacks_replicas and (has_majority or node.voters_record_sets):
         return (
             f"Bring the replicas of {node.address} back, or lower min-replicas-to-write, or add a replica: "
             + admin_command("add-node", "NEW_HOST:PORT", seen.asked, "--replica-of", node.address)

@@ -192,9 +192,9 @@ def _crowded_voters(seen: Survey, domains: Sequence[_Domain]) -> Iterator[Risk]:
 
 
 def _crowded_nodes(seen: Survey, domains: Sequence[_Domain]) -> Iterator[Risk]:
-    """Quorum durability needs a majority of all nodes, voters or not."""
+    """Quorum durability needs a majority of all nodes, unless the voters alone record the in-sync sets."""
     members = [node for node in seen.nodes if node.line.joined]
-    if any(node.quorum and node.line.slots for node in members):
+    if any(node.quorum and node.line.slots and not node.voters_record_sets for node in members):
         for domain in (domain for domain in domains if 2 * len(domain.ids) >= len(members)):
             nodes = domain.among(members)
             text = (

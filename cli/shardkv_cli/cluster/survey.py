@@ -70,6 +70,7 @@ class NodeReport:
     wanted_replicas: int = 0  #: its ``cluster-replicas``
     host_change: str = ""  #: its ``cluster-host-change``
     former_address: Address | None = None  #: where it was, if a new node answers there now
+    voters_record_sets: bool = False  #: quorum durability needs only most voters, and not most nodes
 
     @property
     def lacks_replicas(self) -> bool:
@@ -227,6 +228,7 @@ async def survey(address: Address, access: Access) -> Survey:
                     certificate_problem=facts.get("tls_cert_problem", ""),
                     save_failed=facts.get("rdb_last_bgsave_status") == "err",
                     followers=tuple(Address(host, int(port)) for host, port in _FOLLOWER.findall(text)),
+                    voters_record_sets=info.get("cluster_voters_record_sets") == "1",
                     last_write=_last_write(facts),
                     wanted_replicas=int(facts.get("shardkv_wanted_replicas", "0")),
                     host_change=facts.get("shardkv_host_change", ""),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import multiprocessing
 import re
+import secrets
 import sys
 from functools import partial
 from itertools import product
@@ -62,7 +63,7 @@ def print_logs(case):
 
 
 @click.command(help=__doc__)
-@click.option("--seed", default=1)
+@click.option("--seed", type=int, default=lambda: secrets.randbelow(10**6), help="By default random.")
 @click.option("--durability", type=click.Choice(["quorum", "local"]), multiple=True, default=["quorum", "local"])
 @click.option("--shards", "shard_counts", type=int, multiple=True, default=[1, 3, 10])
 @click.option("--pairs/--no-pairs", "with_pairs", default=True, help="Also run pairs of faults.")

@@ -229,7 +229,7 @@ def _errorstats(ctx: Context, facts: Facts) -> Fields:
 def _cluster(ctx: Context, facts: Facts) -> Fields:
     cluster = ctx.sharding.cluster
     yield "cluster_enabled", int(_mode(ctx, facts) == "cluster")
-    if cluster is not None:
+    if cluster is not None and _mode(ctx, facts) == "cluster":
         yield "cluster_lateness_ms", int(1000 * cluster.machine.lateness)
         yield "cluster_dropped_messages", cluster.machine.dropped_messages
     if cluster is not None and len(cluster.view.nodes) > 1 and _mode(ctx, facts) == "cluster":
