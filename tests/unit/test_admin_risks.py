@@ -82,7 +82,7 @@ def test_the_host_of_a_node_that_is_asked_on_the_loopback_address_is_the_one_tha
 def test_quorum_durability_needs_most_nodes_unless_the_voters_record_the_sets():
     layout = {"spares": "a2", "voters": "a1 b1 c1"}
     assert said(cluster("a1 b1 c1", **layout)) == []
-    assert said(cluster("a1 b1 c1", **layout, quorum=True, voters_record_sets=True)) == []
+    assert said(but(cluster("a1 b1 c1", **layout, quorum=True), "a1", voters_record_sets=True)) == []
     [text] = said(cluster("a1 b1 c1", **layout, quorum=True))
     assert "it has 2 of 4 nodes, and durability quorum needs most of them (add 1 on other hosts" in text
 
