@@ -16,9 +16,10 @@ from .survey import NodeReport, Survey
 
 _REFUSALS: Final = frozenset({"not-ready", "durability", "refuses-writes"})
 _CHANGING_ROLES: Final = frozenset({"state", "disagreement", "conflict", "copying"})
-_STALLED: Final = _REFUSALS | _CHANGING_ROLES | {"unlinked", "not-compared"}
 #: What any node can show while others are missing.
-_OUTAGE: Final = _STALLED | {"unreachable", "failing", "transaction", "in-doubt"}
+_OUTAGE: Final = (
+    _REFUSALS | _CHANGING_ROLES | {"unlinked", "not-compared", "unreachable", "failing", "transaction", "in-doubt"}
+)
 #: One piece of advice asks for no more hosts than this.
 _MOST_NEW_HOSTS: Final = 4
 
@@ -34,22 +35,27 @@ def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
             if finding.kind in kinds and not (finding.kind == "refuses-writes" and full.intersection(finding.nodes))
         ]
 
-    causes, silent = [], lost_nodes(seen)
+    causes, silent = [], [node for node in lost_nodes(seen) if not node.has_disk_fault]
+    faulty = [node for node in seen.nodes if node.has_disk_fault]
     if lost := [node for node in silent if not node.refuses_tool and _is_missed(seen, node)]:
         causes.append(Cause([_describe_loss(seen, lost)], _advice_for_loss(seen, lost), symptoms(_OUTAGE)))
     if hidden := [node for node in silent if node not in lost]:
         lines = [f"this tool cannot ask {_named(seen, hidden)}, which may be running.", str(hidden[0].failure)]
         advice = ["check the network from here, and this user's password and permissions there. Then check again."]
         causes.append(Cause(lines, advice, symptoms({"unreachable"})))
-    if cut_off := cut_off_nodes(seen):
+    # A node that cannot write its nodes.conf falls silent on the bus.
+    if cut_off := [node for node in cut_off_nodes(seen) if all(node.host != other.host for other in faulty)]:
         ports = ", ".join(map(str, sorted({node.line.bus_port for node in cut_off})))
         text = f"the other nodes cannot reach {_named(seen, cut_off)}, although this tool can."
-        advice = [f"repair the network, also for the bus ports {ports}. Then wait:", waiting_command(seen.asked)]
+        advice = [
+            f"repair the network for the bus ports {ports}, or the disk if a log names that. Then wait:",
+            waiting_command(seen.asked),
+        ]
         causes.append(Cause([text], advice, symptoms(_OUTAGE)))
-    if faulty := [node for node in seen.nodes if node.has_disk_fault]:
+    if faulty:
         error = faulty[0].not_ready.partition(": ")[2].partition(". ")[0]
         text = f"{_named(seen, faulty)} cannot write to disk: {error}."
-        causes.append(Cause([text], _advice_for_disks(seen, faulty), symptoms(_STALLED)))
+        causes.append(Cause([text], _advice_for_disks(seen, faulty), symptoms(_OUTAGE)))
     if causes:
         return causes
     alone = {str(shard[0].address) for shard in seen.live_shards() if len(shard) <= shard[0].min_replicas}

@@ -31,6 +31,8 @@ class ShardPlan:
         if self.best is None:
             return f"{slots} have no copy left. All their keys are lost, and the other shards get these slots."
         risk = "Any write that only the lost nodes have is lost." if self.may_lose_writes else "No write is lost."
+        if self.best is self.primary and self.primary.phase == "comparing" and not _tells_last_write(self.primary):
+            return f"{slots} continue from {self.best.address}, or from a replica if that has more writes. {risk}"
         return f"{slots} continue from {self.best.address} ({self.best.keys} keys). {risk}"
 
 
@@ -45,8 +47,12 @@ def _best_copy(seen: Survey, primary: NodeReport) -> NodeReport | None:
     heir = next(iter(heirs_of(seen, primary)), None)
     if primary.failure is not None:
         return heir
-    is_known = primary.last_write is not None and (primary.last_write.offset or not primary.keys)
-    return heir if heir and primary.phase == "comparing" and is_known and is_ahead(heir, primary) else primary
+    may_lack_writes = primary.phase == "comparing" and _tells_last_write(primary)
+    return heir if heir and may_lack_writes and is_ahead(heir, primary) else primary
+
+
+def _tells_last_write(node: NodeReport) -> bool:
+    return node.last_write is not None and bool(node.last_write.offset or not node.keys)
 
 
 def require_named(seen: Survey, hosts: Collection[str]) -> None:

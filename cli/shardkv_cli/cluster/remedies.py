@@ -65,6 +65,8 @@ def recovery_command(seen: Survey) -> str:
 
 def for_lost_node(seen: Survey, node: NodeReport) -> str:
     """What to do about a node that does not answer, or that its peers count as failed."""
+    if node.has_disk_fault:
+        return _for_refusal(seen, node)
     if node.failure is None or "handshake" in node.line.flags:
         return f"The other nodes must reach the bus port {node.line.bus_port} of {node.address}. {_wait(seen)}"
     start = f"Start {node.address} again. If it is lost for good"

@@ -7,15 +7,17 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from shardkv.cluster.failover.position import Position
+from shardkv.errors import ReplyError
 
 from ..access import Access
 from ..address import Address
-from ..client import Client, Refused, Unreachable, connect, each
+from ..client import Client, NoAnswer, Refused, Unreachable, connect, each
 from ..exits import Failure
 from .view import NodeLine, keys_in, parse_info, parse_nodes
 
 _EXPIRY = re.compile(r"^tls_(\w+)_cert_expires_in_seconds:(-?[1-9]\d*)", re.MULTILINE)  # Valkey has 0 for none
 _FOLLOWER = re.compile(r"^slave\d+:ip=([^,]+),port=([1-9]\d*),state=online", re.MULTILINE)
+_DISK_FAULT = "it cannot write to its disk"
 _FORMER = re.compile(r"(\w+)=([^,]+):(\d+)")
 
 
@@ -89,7 +91,7 @@ class NodeReport:
     @property
     def has_disk_fault(self) -> bool:
         """Whether it answers writes with MISCONF."""
-        return self.not_ready.startswith("it cannot write to its disk")
+        return self.not_ready.startswith(_DISK_FAULT)
 
     @property
     def write_refusal(self) -> str:
@@ -162,14 +164,33 @@ class Survey:
         return list(shards.values())
 
 
+class _StuckOnDisk(Failure):
+    """A node holds its replies until it can write its files."""
+
+    def __init__(self, address: Address, error: ReplyError) -> None:
+        self.reason = f"{_DISK_FAULT}: {error.text.removeprefix('MISCONF ')}"
+        super().__init__(f"{address} does not answer, because {self.reason}")
+
+
+async def _first_view(client: Client) -> tuple[NodeLine, ...]:
+    """With quorum durability, a primary on a full disk answers only PING."""
+    pong = await client.call("PING")
+    try:
+        return await read_view(client)
+    except NoAnswer:
+        if isinstance(pong, ReplyError) and pong.code == "MISCONF":
+            raise _StuckOnDisk(client.address, pong) from None
+        raise
+
+
 async def survey(address: Address, access: Access) -> Survey:
     """Asks the node at ``address`` for its view, then every node in it. Raises Failure if the first does not answer."""
     try:
         async with connect(address, access) as client:
-            lines = await read_view(client)
+            lines = await _first_view(client)
             voters = await read_voters(client)
             ip = client.ip
-    except Unreachable as failure:
+    except (Unreachable, _StuckOnDisk) as failure:
         raise Unreachable(f"{failure.message}; any other node of the cluster will do") from None
 
     former: dict[str, Address] = {}
@@ -184,7 +205,7 @@ async def survey(address: Address, access: Access) -> Survey:
             return NodeReport(line, place, failure="has not joined: " + ",".join(line.flags))
         try:
             async with connect(place, access) as client:
-                view = await read_view(client)
+                view = await _first_view(client)
                 if any(own.myself and own.id != line.id for own in view):
                     former[line.id] = place
                     return NodeReport(line, place, failure=f"is no longer node {line.id[:8]}: it has a new id")
@@ -231,6 +252,8 @@ async def survey(address: Address, access: Access) -> Survey:
                     wanted_replicas=int(facts.get("shardkv_wanted_replicas", "0")),
                     host_change=facts.get("shardkv_host_change", ""),
                 )
+        except _StuckOnDisk as stuck:
+            return NodeReport(line, place, failure=stuck.message, refuses_tool=True, not_ready=stuck.reason)
         except Failure as failure:
             return NodeReport(line, place, failure=failure.message, refuses_tool=isinstance(failure, Refused))
 

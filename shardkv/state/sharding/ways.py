@@ -73,7 +73,7 @@ def way_of(
 ) -> Way:
     """``served``: Redis Cluster would run it on this node. ``spanning``: there are transactions across shards."""
     unaided = Way.HERE if served else Way.REDIRECT
-    if not sharding.may_forward(session, command):
+    if not sharding.may_forward(session, command) or sharding.former_view is not None:
         return unaided
     if sharding.stands_alone(session) and (session.mode.hides_cluster or command.reach not in _ALL_NODES):
         return unaided

@@ -10,6 +10,7 @@ import shutil
 import subprocess
 import sys
 import time
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -180,18 +181,18 @@ def test_a_reinstalled_host_is_named_and_replaces_itself(cluster):
 
 @LONG
 @BOTH_DURABILITIES
-def test_a_host_whose_files_cannot_grow_is_named(cluster):
+def test_a_host_that_can_write_no_file_is_named(cluster):
     def limit(size):
         for node in cluster.on(3):
             resource.prlimit(node.pid, resource.RLIMIT_FSIZE, (size, resource.RLIM_INFINITY))
 
-    limit(200_000)
-    for node in list(filter(is_primary, cluster.hosts)):
-        with node.client() as client:  # One of these keys is its own.
-            key = next(key for key in "abc" if client("GET", key) is None)
-            client.send("EVAL", "redis.call('set', KEYS[1], ARGV[1]) redis.call('del', KEYS[1])", 1, key, "x" * 300_000)
-            wait_for(lambda client=client: client.pending(0.1), 60)
-    command = cluster.diagnosis("3 of 3 shards serve", "the host 127.0.0.3 (3 nodes) cannot write to disk")
+    primaries = list(filter(is_primary, cluster.hosts))
+    limit(0)
+    with ExitStack() as stack:
+        for client in (stack.enter_context(node.client()) for node in primaries):
+            key = next(key for key in "abc" if client("GET", key) is None)  # One of these is its own.
+            client.send("EVAL", "redis.call('set', KEYS[1], 1) redis.call('del', KEYS[1])", 1, key)
+        command = cluster.diagnosis("3 of 3 shards serve", "the host 127.0.0.3 (3 nodes) cannot write to disk")
     limit(resource.RLIM_INFINITY)
     cluster.paste(command)
     cluster.assert_recovered()

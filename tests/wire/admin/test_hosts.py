@@ -205,7 +205,7 @@ def test_a_larger_host_replaces_one_whose_node_then_redirects_until_it_joins_aga
         with socket.socket() as probe:
             return probe.connect_ex((old.host, port)) == 0
 
-    options = {"durability": "quorum", "endpoint_port": (port := free_port())}
+    options = {"durability": "quorum", "cluster_proxy": "yes", "endpoint_port": (port := free_port())}
     hosts.create(3, 1, 2, **options)
     [old], [seed] = hosts.nodes[1], hosts.places(2)
     new = hosts.start(4, 1, **options) + hosts.start(4, 1, **options | {"endpoint_port": free_port()})

@@ -22,7 +22,7 @@ def test_a_full_sync_waits_for_the_primarys_lease_and_check_says_so():
         ask(replica, f"CLUSTER REPLICATE {second.id}")
         wait_for(lambda: "may not replace a replica's data now" in replica.log, 30)
         assert ask(replica, "DBSIZE") == 1
-        said = " ".join(run_admin("check", f"{second.host}:{second.port}").stdout.split())
+        said = " ".join(run_admin("check", f"{second.host}:{second.port}", "--json").stdout.split())
         assert f"{replica.port} keeps its data until its primary {second.host}:{second.port} is confirmed: most" in said
         cluster.heal()
         wait_for(lambda: "master_link_status:up" in ask(replica, "INFO replication"), 60)

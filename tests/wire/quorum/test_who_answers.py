@@ -147,7 +147,7 @@ def test_a_restarted_primary_says_whom_it_waits_for_and_stops_meanwhile(cluster)
     reason = info(primary, "server")["shardkv_not_ready"]
     assert reason.startswith("waiting for a copy that may have more data: ")
     assert primary.ask("GET", "a").text == f"CLUSTERDOWN The cluster is down: {reason}"
-    assert f"is not ready (comparing): {reason}" in cluster.admin("check", primary.place, code=1)
+    assert f"is not ready (comparing): {reason}" in cluster.admin("check", primary.place, "--json", code=1)
     assert primary.terminate(60) == 0
 
 
