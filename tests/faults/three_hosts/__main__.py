@@ -39,11 +39,11 @@ def main() -> int:
         for story in [name for name in writes.STORIES if chosen.only in name] * chosen.runs:
             with deployed(kind) as trio:  # a new one each time: after a failover, Sentinel delays the next
                 told = writes.tell(trio, story)
-            late = kind != "sentinel" and told.pause > PAUSES.get(story, told.pause)
+            late = not kind.startswith("sentinel") and told.pause > PAUSES.get(story, told.pause)
             wrong = late or (kind in ("quorum", "production") and told.lost > 0)
             missed |= wrong
             result = f"{told.acknowledged:6} acknowledged {told.lost:5} lost, pause {told.pause:5.2f} s"
-            print(f"{kind:11}{story:31}{result}{'  MISSED' * wrong}", flush=True)
+            print(f"{kind:22}{story:31}{result}{'  MISSED' * wrong}", flush=True)
         for queue in [name for name in queues.PROGRAMS if chosen.only in f"{name} jobs"] * chosen.runs:
             result = "left out: it is not installed"
             if kind == "production":
@@ -52,7 +52,7 @@ def main() -> int:
                 with deployed(kind) as trio:
                     jobs = queues.run(trio, queue)
                 result = f"{jobs.enqueued:6} enqueued {jobs.lost:9} lost, {jobs.repeated} run twice"
-            print(f"{kind:11}{f'{queue} jobs':31}{result}", flush=True)
+            print(f"{kind:22}{f'{queue} jobs':31}{result}", flush=True)
     return int(missed)
 
 

@@ -116,8 +116,8 @@ class _FromFile(Redis88):
 
 
 class RedisWithSentinels(Trio):
-    def __init__(self, network: Network) -> None:
-        lines = [f'{name.replace("_", "-")} "{value}"' for name, value in _COMMON.items()]
+    def __init__(self, network: Network, **options: int) -> None:
+        lines = [f'{name.replace("_", "-")} "{value}"' for name, value in (_COMMON | options).items()]
         servers: list[Server] = [_FromFile(*lines)]
         first = f"{network.address(HOSTS[0])} {servers[0].port}"
         servers += [_FromFile(*lines, f"replicaof {first}") for _ in HOSTS[1:]]
@@ -137,6 +137,9 @@ KINDS: Final = {
     "quorum": lambda network: Shardkv(network, durability="quorum"),
     "production": InProduction,
     "sentinel": RedisWithSentinels,
+    "sentinel-min-replicas": lambda network: RedisWithSentinels(
+        network, min_replicas_to_write=1, min_replicas_max_lag=1
+    ),
 }
 
 
