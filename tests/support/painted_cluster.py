@@ -7,6 +7,7 @@ from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any, cast
 
+from shardkv.cluster.failover.position import Position
 from shardkv.cluster.nodes import FAIL, MASTER, SLAVE, Node, bitmap_of_range
 from shardkv.cluster.peers import Liveness
 from shardkv.cluster.phases import Phase, Standing
@@ -23,11 +24,14 @@ def paint(engine: Engine, view: ClusterView, jobs: Sequence[object] = ()) -> Non
         messages_sent=dict[str, int],
         messages_received=dict[str, int],
         standing=Standing(Phase.SERVING),
+        position=Position(),
         is_in_sync=True,
         copies_in_sync=1,
     )
     migrations = SimpleNamespace(slot_migrations=lambda: list(jobs))
-    port = SimpleNamespace(machine=machine, migrations=migrations, links_exceeded=lambda: 0, link_totals=lambda: (0, 0))
+    port = SimpleNamespace(
+        machine=machine, view=view, migrations=migrations, links_exceeded=lambda: 0, link_totals=lambda: (0, 0)
+    )
     engine.sharding.cluster = cast(Any, port)
 
 
