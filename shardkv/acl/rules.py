@@ -25,6 +25,9 @@ _NO_SUCH_PASSWORD: Final = "The password you are trying to remove from the user 
 _BAD_HASH: Final = "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters"
 _OF_A_SUBCOMMAND: Final = "Allowing first-arg of a subcommand is not supported"
 
+#: Valkey's rules that change nothing here: a user has all databases, and there are no commands for path hashes.
+_WITHOUT_EFFECT: Final = (b"alldbs", b"+@pathhash", b"-@pathhash")
+
 _HASH: Final = re.compile(rb"[0-9a-f]{64}")
 _BLANK: Final = re.compile(rb"[\s\0]")
 _PERMISSIONS: Final = {b"R": READ, b"W": WRITE, b"RW": READ | WRITE, b"WR": READ | WRITE}
@@ -94,6 +97,19 @@ def apply(user: User, rule: bytes, catalog: Catalog, *, open_channels: bool) -> 
     user.refresh(catalog.names)
 
 
+def selectors_of(rules: Sequence[bytes], catalog: Catalog, *, open_channels: bool) -> list[Selector]:
+    """The selectors that rules for commands, keys and channels describe. Raises RuleFault for any other rule."""
+    made = [Selector(all_channels=open_channels)]
+    for rule in filter(None, rules):
+        if rule.startswith(b"(") and rule.endswith(b")"):
+            made.append(_selector(rule, catalog, open_channels))
+        elif rule.lower() == b"clearselectors":
+            del made[1:]
+        else:
+            _apply_to_selector(made[0], rule, catalog)
+    return made
+
+
 def _digest(rule: bytes) -> str:
     if rule[:1] in b"><":
         return hashed(rule[1:])
@@ -153,6 +169,10 @@ def _apply_to_selector(selector: Selector, rule: bytes, catalog: Catalog) -> Non
         selector.set_all_channels(word != b"resetchannels")
     elif word in (b"allcommands", b"+@all", b"nocommands", b"-@all"):
         selector.set_all(word in (b"allcommands", b"+@all"), catalog)
+    elif word in _WITHOUT_EFFECT:
+        pass
+    elif word == b"resetdbs" or word.startswith(b"db="):
+        raise RuleFault(rule, f"The rule '{to_text(rule)}' cannot be enforced: a user has access to all databases")
     elif word[:1] in (b"~", b"%"):
         _allow_key(selector, rule)
     elif word[:1] == b"&":

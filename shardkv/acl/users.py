@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import filterfalse
 from sys import getsizeof
 from typing import Final
 
 from ..config.hints import NO_BREAK
 from ..config.quoting import to_bytes, to_text
 from .catalog import Catalog
+from .roles import Roles, is_about_roles
 from .rules import UNKNOWN, RuleFault, Unmatched, apply, is_name, joined
 from .selector import Selector
 from .user import User, unknown_user
@@ -145,14 +147,24 @@ class Users:
         """A line for each user, as files hold them."""
         return [user.line() for user in self]
 
+    def new_roles(self) -> Roles:
+        """An empty collection for the roles of a file."""
+        return Roles(self.catalog, open_channels=self._open_channels())
+
     def read(self, text: str, source: str) -> list[User]:
         """The users of an ACL file's text. Raises FileFault; nothing is changed."""
         found: dict[bytes, User] = {}
         faults: list[str] = []
-        for number, line in enumerate(text.split("\n"), start=1):
-            words = to_bytes(line.strip(" \t\r\n")).split(b" ")
-            if words != [b""]:
-                user = self._read_line(words, f"{source}:{number}", number, found, faults)
+        roles = self.new_roles()
+        lines = [to_bytes(line.strip(" \t\r\n")).split(b" ") for line in text.split("\n")]
+        for number, words in sorted(enumerate(lines, start=1), key=lambda line: line[1][0] != b"role"):
+            if words[0] == b"role" and len(words) > 1:
+                try:
+                    roles.declare(*words[1:])
+                except RuleFault as fault:
+                    faults.append(f"{source}:{number}: {fault.reason}. ")
+            elif words != [b""]:
+                user = self._read_line(words, f"{source}:{number}", number, found, faults, roles)
                 if user is not None:
                     found[user.name] = user
         if faults:
@@ -161,7 +173,7 @@ class Users:
         return list(found.values())
 
     def _read_line(
-        self, words: list[bytes], where: str, number: int, found: dict[bytes, User], faults: list[str]
+        self, words: list[bytes], where: str, number: int, found: dict[bytes, User], faults: list[str], roles: Roles
     ) -> User | None:
         if words[0] != b"user" or len(words) < 2:
             faults.append(f"{where} should start with user keyword followed by the username{_hint(words[0])}. ")
@@ -180,18 +192,23 @@ class Users:
             return None
         user = self.new(name)
         reported = False  # quote the rule only for unknown names, since it may be a password; report other errors once
-        for rule in rules:
+        rules = [rule.strip(b"\t\r\n") for rule in rules]
+        for rule in filterfalse(is_about_roles, rules):
             try:
-                apply(user, rule.strip(b"\t\r\n"), self.catalog, open_channels=self._open_channels())
+                apply(user, rule, self.catalog, open_channels=self._open_channels())
             except RuleFault as fault:
                 if fault.reason == UNKNOWN:
                     faults.append(f"{where}: Error in applying operation '{to_text(rule)}': {fault.reason}. ")
                 elif not reported:
                     faults.append(f"{where}: {fault.reason}. ")
                     reported = True
+        try:
+            roles.grant(user, rules)
+        except RuleFault as fault:
+            faults.append(f"{where}: {fault.reason}. ")
         return user
 
-    def declare(self, line: Sequence[str], found: dict[bytes, User]) -> None:
+    def declare(self, line: Sequence[str], found: dict[bytes, User], roles: Roles | None = None) -> None:
         """Add the user of a configuration line (the words after ``user``) to those ``found`` before. Raises
         RuleFault.
         """
@@ -204,4 +221,7 @@ class Users:
             rules = joined(words)
         except Unmatched as fault:
             raise RuleFault(fault.word, "Unmatched parenthesis in selector definition") from None
-        found[name] = self.changed(self.new(name), [b"reset", *rules] if name == DEFAULT else rules)
+        own = list(filterfalse(is_about_roles, rules))
+        user = self.changed(self.new(name), [b"reset", *own] if name == DEFAULT else own)
+        (roles or self.new_roles()).grant(user, rules)
+        found[name] = user

@@ -78,6 +78,17 @@ class Flag(Kind[bool]):
         return "yes" if value else "no"
 
 
+class FlagOrWord(Flag):
+    """``yes``, ``no``, or a further word of Valkey that is taken as one of them."""
+
+    def __init__(self, meanings: dict[str, bool]) -> None:
+        self._meanings = meanings
+
+    def parse(self, words: Sequence[str]) -> bool:
+        meaning = self._meanings.get(words[0].lower())
+        return super().parse(words) if meaning is None else meaning
+
+
 class Integer(Kind[int]):
     """An integer within inclusive bounds. Accepted values are then clamped to ``clamp``."""
 

@@ -292,7 +292,7 @@ class Table:
                 raise set_failed(name, "can't set immutable config")
             if option.mutable is PROTECTED and not self._unprotected(local):
                 raise set_failed(name, "can't set protected config")
-            if name.lower() in chosen:
+            if any(each in chosen for each in (option.name, *option.aliases)):
                 raise set_failed(name, "duplicate parameter")
             chosen[name.lower()] = text
         return chosen

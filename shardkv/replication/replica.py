@@ -56,8 +56,8 @@ ACK_SECONDS: Final = 1.0
 LINE_MAX: Final = 4096
 MARK_SIZE: Final = 40
 #: The version announced to a Valkey primary. Without one it uses a format that lacks hash field expiry, and refuses to
-#: sync if any field has one.
-ANNOUNCED_VERSION: Final = b"9.0.0"
+#: sync if any field has one. With this one it also sends a path hash, so that the replica can name the key.
+ANNOUNCED_VERSION: Final = b"9.2.0"
 #: Announced to a shardkv primary: Redis's format for field expiry is supported too.
 READS: Final = b"rdb-12"
 #: Announces support for Redis 8.8's data and commands, which versions before 0.1.0 (06737c1) lack.

@@ -52,6 +52,8 @@ CHANGED: Final[dict[tuple[str, str], tuple[str, str]]] = {
     ("shutdown", "syntax"): (ROWS["shutdown"]["syntax"] + " [FAILOVER]", "Valkey 9.0 can fail over first"),
     ("bgsave", "syntax"): ("[SCHEDULE|CANCEL]", "Valkey 8.1 can cancel"),
     ("hscan", "syntax"): ("key cursor [MATCH pattern] [COUNT count] [NOVALUES]", "7.4 has NOVALUES"),
+    ("move", "arity"): ("-3", "Valkey 9.2 has REPLACE"),
+    ("move", "syntax"): ("key db [REPLACE]", "Valkey 9.2 has REPLACE"),
     ("zrank", "arity"): ("-3", "7.2 has WITHSCORE"),
     ("zrank", "syntax"): ("key member [WITHSCORE]", "7.2 has WITHSCORE"),
     ("zrevrank", "arity"): ("-3", "7.2 has WITHSCORE"),

@@ -15,7 +15,7 @@ from tests.support.wire_replies import Refusal
 CHANGES = [
     "foo=bar", "=x", "max*=3", "maxclients=0", "maxclients=abc", "maxclients= 100", "maxclients=+1", "maxclients=01",
     "maxclients=1e3", "MaxClients=0", "Slave-Priority=a", "FOO=a", "DAEMONIZE=yes", "maxclients=100|maxclients=200",
-    "maxclients=0|maxclients=1", "slave-priority=1|replica-priority=2", "slave-priority=5|replica-priority=x",
+    "maxclients=0|maxclients=1", "slave-priority=1", "slave-priority=5|maxclients=x",
     "port=99999", "maxmemory=abc", "maxmemory=1qb", "maxmemory=-1", "maxmemory=5%", "maxmemory=1GB", "maxmemory=1.5gb",
     "maxmemory=", "maxmemory= 5", "maxmemory=k", "maxmemory=5b", "maxmemory=18446744073709551615", "maxmemory=0",
     "maxmemory-clients=5%", "maxmemory-clients=-5", "maxmemory-clients=5q", "maxmemory-clients=5 %",

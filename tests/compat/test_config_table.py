@@ -9,6 +9,7 @@ import pytest
 
 from shardkv.config import Config, Option
 from shardkv.config.kinds import INT_MAX, INT_MIN, LONG_MAX, UINT_MAX, Choice, Flag, Integer, Memory
+from shardkv.config.options.foreign import Foreign
 from shardkv.config.schema import Mutability
 
 FROZEN = Path(__file__).with_name("config-7.0.tsv")
@@ -174,4 +175,4 @@ def test_a_flag_is_a_flag(name: str) -> None:
 
 def test_every_other_name_has_an_origin() -> None:
     ours = {name for name, option in Config.options.items() if not option.file_only}
-    assert ours - ROWS.keys() == LATER.keys()
+    assert ours - ROWS.keys() - Foreign.options.keys() == LATER.keys()

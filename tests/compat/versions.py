@@ -181,7 +181,7 @@ def described_elsewise(server: Redis) -> frozenset[str]:
     """The commands that this server describes otherwise than we do."""
     older = (names for until, names in DESCRIBED_BEFORE.items() if server.version() < until)
     newer = (names for since, names in DESCRIBED_SINCE.items() if server.version() >= since)
-    return frozenset().union(*older, *newer)
+    return frozenset({"move"}).union(*older, *newer)  # MOVE has Valkey's REPLACE here.
 
 
 def changes(version: Version) -> tuple[Difference, ...]:

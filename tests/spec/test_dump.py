@@ -87,7 +87,6 @@ def test_restore_absttl_takes_a_unix_time(kv: EngineClient, payload: bytes) -> N
 
 def test_restore_with_a_past_expiry_creates_no_key(kv: EngineClient, payload: bytes) -> None:
     assert kv("RESTORE", "copy", kv.now, payload, "ABSTTL") == "OK"
-    assert kv("RESTORE", "copy", INT64_MAX, payload) == "OK"  # the sum with the present overflows, as in Redis
     assert kv("EXISTS", "copy") == 0
 
 
@@ -177,3 +176,10 @@ def test_restore_asking_recreates_a_dumped_key(kv: EngineClient, payload: bytes)
     assert kv("RESTORE-ASKING", "copy", 0, payload) == "OK"
     assert kv("GET", "copy") == "hello"
     assert sent == [[b"RESTORE-ASKING", b"copy", b"0", payload]]
+
+
+def test_restore_refuses_a_ttl_that_overflows(kv: EngineClient) -> None:
+    kv("SET", "k", "v")
+    with refused("ERR invalid expire time in 'restore' command"):
+        kv("RESTORE", "k", INT64_MAX, kv("DUMP", "k"), "REPLACE")
+    assert kv("GET", "k") == "v"

@@ -370,3 +370,9 @@ def test_debug_partition_and_delay_clients_reach_the_process(kv: EngineClient) -
     assert asked == [("part_from", frozenset({"a" * 40})), ("part_from", frozenset()), ("delay_clients", 0.25)]
     with refused("ERR value is out of range, must be positive"):
         kv("DEBUG", "DELAY-CLIENTS", -1)
+
+
+def test_config_set_refuses_one_option_under_both_of_its_names(kv: EngineClient) -> None:
+    with refused("ERR CONFIG SET failed (possibly related to argument 'slave-priority') - duplicate parameter"):
+        kv("CONFIG", "SET", "replica-priority", 1, "slave-priority", 2)
+    assert kv("CONFIG", "GET", "replica-priority") == ["replica-priority", "100"]

@@ -10,7 +10,7 @@ from shardkv.acl.rules import RuleFault
 from shardkv.acl.user import User
 from shardkv.acl.users import FileFault
 from shardkv.config import Config, ConfigFault, Line
-from shardkv.config.quoting import quote_if_needed
+from shardkv.config.quoting import quote_if_needed, to_bytes
 from shardkv.config.texts import encoding_warning, read_text
 from shardkv.engine.modules.tables import users_of
 from shardkv.state.clients.access_control import Access
@@ -30,13 +30,20 @@ class UsersFault(Exception):
 
 
 def refuse_bad_users(config: Config, lines: Sequence[Line]) -> None:
-    """Raise ConfigFault for the first invalid ``user`` line."""
+    """Raise ConfigFault for the first invalid ``role`` or ``user`` line."""
     users = users_of(config)
     found: dict[bytes, User] = {}
+    roles = users.new_roles()
+    for line in lines:
+        if line.words[0].lower() == "role":
+            try:
+                roles.declare(*map(to_bytes, line.words[1:]))
+            except RuleFault as fault:
+                raise ConfigFault(line.source, line.number, line.text, fault.reason) from fault
     for line in lines:
         if line.words[0].lower() == "user":
             try:
-                users.declare(line.words[1:], found)
+                users.declare(line.words[1:], found, roles)
             except RuleFault as fault:
                 name = line.words[1]
                 reason = f"Error in user declaration '{name}': {fault.reason}"

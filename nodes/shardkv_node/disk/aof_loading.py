@@ -15,12 +15,14 @@ from typing import TYPE_CHECKING, BinaryIO, Final
 
 from shardkv.engine.engine import Engine
 from shardkv.engine.replication.aof_replay import Replay, ReplayFault
+from shardkv.engine.replication.snapshot_writes import SnapshotWrites
 from shardkv.persist.aof.checksums import ANNOTATION_MAX, RunningChecksum
 from shardkv.persist.aof.manifest import Manifest
 from shardkv.persist.aof.marks import MARK, MarkReader, ResumePoint
 from shardkv.persist.aof.reader import AofFault, AofReader, Run
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
+from shardkv.persist.rdb.opcodes import MAGICS
 from shardkv.replication.history import WRITTEN_FIELD
 from shardkv.state.ports import DataPlane
 
@@ -32,7 +34,6 @@ from .snapshots import number
 if TYPE_CHECKING:
     from .aof_files import AofFolder
 
-_MAGICS: Final = (b"REDIS", b"VALKEY")
 _MAGIC_BYTES: Final = 6
 _CHECKSUM_STEP_BYTES: Final = 1 << 20
 #: The largest incomplete command that is buffered for the compiled data plane. Larger ones go to the reader.
@@ -95,7 +96,7 @@ class AofLoader:
         try:
             beginning = file.read(_MAGIC_BYTES)
             file.seek(0)
-            if beginning.startswith(_MAGICS):
+            if beginning.startswith(MAGICS):
                 offset, rest = yield from self._load_snapshot(file, path)
             else:
                 offset, rest = 0, b""
@@ -121,7 +122,14 @@ class AofLoader:
         engine = self._engine
         find = database_finder(engine.config.databases, engine.keys.databases.open)
         writes_follow = len(self._folder.manifest.parts) > 1  # else it is a preloaded snapshot
-        loader = RdbLoader(engine.config, find, clock.unix_ms(), keep_expired=True, keep_importing=writes_follow)
+        loader = RdbLoader(
+            engine.config,
+            find,
+            clock.unix_ms(),
+            keep_expired=True,
+            keep_importing=writes_follow,
+            run_write=SnapshotWrites(engine).run,
+        )
         try:
             for offset in feed_steps(file, loader, STEP_BYTES):
                 yield self.loaded + offset

@@ -17,6 +17,7 @@ import trio
 from shardkv.cluster.migration import slot_state
 from shardkv.config.redaction import redact
 from shardkv.engine.engine import Engine
+from shardkv.engine.replication.snapshot_writes import SnapshotWrites
 from shardkv.keyspace.database import Database
 from shardkv.persist.aof.rewriting import CommandSnapshot
 from shardkv.persist.loading import LoadProgress
@@ -282,6 +283,7 @@ class Snapshots:
             keep_expired=not is_standalone_primary,
             size=progress.total,
             remembered_max=remembered,
+            run_write=SnapshotWrites(self._engine).run,
         )
         keys = 0
         step = min(STEP_BYTES, config.loading_process_events_interval_bytes)

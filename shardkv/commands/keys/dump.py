@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from typing import Final
 
+from ...config.quoting import to_text
 from ...declaration.flags import READ, Doc, Flags, KeyUse
 from ...declaration.grammar import flag, integer, key, maybe, value
 from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.extended_values import is_extended
-from ...persist.rdb.faults import RdbFault
-from ...persist.rdb.opcodes import MODULE_2, VERSION_FIELD_TIMES, VERSION_VALKEY
+from ...persist.rdb.faults import PATH_HASH, RdbFault
+from ...persist.rdb.opcodes import MODULE_2, VALKEY_PATH_HASH, VERSION_FIELD_TIMES, VERSION_VALKEY, VERSION_VALKEY_READ
 from ...persist.rdb.payload import dump, load, unsealed
 from ...persist.rdb.versions import version_of
 from ...resp.numbers import INT64_MAX, parse_int
@@ -36,7 +37,6 @@ _HISTORY: Final = {
 }
 _COMPLEXITY: Final = "O(1) for the key, and O(N) for a collection of N elements, O(N*log(N)) for a sorted set"
 _FREQ_MAX: Final = 255
-_INT64: Final = 1 << 64
 
 
 @command(
@@ -104,6 +104,8 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
     opened = unsealed(payload)
     if opened is None:
         raise ReplyError("ERR DUMP payload version or checksum are wrong")
+    if opened[1] == VERSION_VALKEY_READ and payload[0] == VALKEY_PATH_HASH:
+        raise ReplyError(f"ERR Bad data format: the key {to_text(name[:64])!r} is {PATH_HASH}")
     try:
         held = load(*opened, ctx.config)
     except RdbFault:
@@ -111,13 +113,13 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
 
     if is_extended(held) or (payload[0] == MODULE_2 and held.type_name != RELEASED_MODULE):
         require_current_replicas(ctx, f"this kind of {held.type_name} value")
-    recent = VERSION_FIELD_TIMES < opened[1] < VERSION_VALKEY and version_of(held) < opened[1]
+    recent = VERSION_FIELD_TIMES < opened[1] != VERSION_VALKEY and version_of(held) < opened[1]
     if recent:  # replicas and the AOF get the lowest version that holds the value
         words = [*words[:3], dump(held, ctx.config, name, whole=True), *words[4:]]
     if expires_at and not absolute:
         expires_at += ctx.now
         if expires_at > INT64_MAX:
-            expires_at -= _INT64  # wraps into the past, as in Redis
+            raise ReplyError(f"ERR invalid expire time in '{ctx.command.name}' command")
     old = ctx.db.get(name) if there else None
     if there:
         ctx.delete(name, None)

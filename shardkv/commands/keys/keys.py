@@ -275,14 +275,17 @@ def _copy_options(ctx: Context, words: list[bytes]) -> tuple[Database, bool]:
     "MOVE",
     key("key", CHANGE),
     integer("db"),
+    maybe(flag("REPLACE")),
     flags=Flags.WRITE | Flags.FAST,
     group="generic",
     since="1.0.0",
     raw=True,  # a single-database cluster rejects it before parsing the number
 )
 def move(ctx: Context, words: list[bytes]) -> int:
-    """Moves a key to another database, unless the key exists there."""
-    _, name, number = words
+    """Moves a key to another database, unless the key exists there. Valkey's REPLACE overwrites it."""
+    _, name, number, *options = words
+    if [option.upper() for option in options] not in ([], [b"REPLACE"]):
+        raise ctx.command.arity_error()
     if has_one_database(ctx):
         raise ReplyError("ERR MOVE is not allowed in cluster mode")
     here = ctx.db
@@ -293,12 +296,16 @@ def move(ctx: Context, words: list[bytes]) -> int:
     if held is None:
         return 0
     with Elsewhere(ctx, target):
-        if ctx.glance(name) is not None:
+        if ctx.glance(name) is not None and not options:
             return 0
+        if options and target.discard(name):  # Replicas may lack the option.
+            ctx.replicate(b"DEL", name)
         if not ctx.applying_stream and linked_keys(held):  # they stay behind, and a copy has no links
             held = copied(held)
             ctx.replicate(b"COPY", name, name, b"DB", b"%d" % target.index, db=here)
             ctx.replicate(b"DEL", name, db=here)
+        elif options:
+            ctx.replicate(*words[:3], db=here)
         _settle(ctx, name, held, *_detach(here, name))
     ctx.touch(name, "move_from")
     with Elsewhere(ctx, target):

@@ -43,6 +43,8 @@ def _read(ctx: Context, words: list[bytes]) -> _Request:
     at = None
     rest = iter(words[2:])
     for token in map(bytes.upper, rest):
+        if token in (b"NX", b"XX") and ctx.applying_stream:  # Valkey passes a write on only if its condition was met.
+            continue
         group, has_value = _OPTIONS.get(token, ("", False))
         word = next(rest, None) if has_value else b""
         tokens.add(token)

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from .features import Access, Directives, Observation, Scripts, Tls
+from .foreign import Foreign
 from .memory import Encodings, Kernel, MemoryLimit
 from .network import Clients, Network, Process
 from .storage import AppendOnly, Durability, Snapshots
@@ -28,6 +29,7 @@ class Config(
     Access,
     Tls,
     Kernel,
+    Foreign,
     Directives,
 ):
     """The options of a node and their values: ``config.maxclients`` is an ``int`` that costs one attribute read.

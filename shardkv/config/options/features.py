@@ -92,6 +92,7 @@ class Scripts(Table, title="scripts"):
         Flag(),
         False,
         "Whether scripts see functions that can break out of their sandbox.",
+        aliases=("lua-enable-deprecated-api",),
         mutable=PROTECTED,
         no_effect="the sandbox has no such functions",
     )
@@ -175,6 +176,13 @@ class Directives(Table, title="directives"):
         mutable=IMMUTABLE,
         file_only=True,
         sensitive=True,
+    )
+    role = Option(
+        Lines(),
+        (),
+        "A role of Valkey and its rules. A user line with role=NAME gets them as further selectors.",
+        mutable=IMMUTABLE,
+        file_only=True,
     )
     loadmodule = Option(
         Lines(),

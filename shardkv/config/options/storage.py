@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from ..kinds import INT_MAX, INT_MIN, LONG_MAX, Choice, Flag, Folder, Integer, Memory, Text
+from ..kinds import INT_MAX, INT_MIN, LONG_MAX, Choice, Flag, FlagOrWord, Folder, Integer, Memory, Text
 from ..listkinds import SaveRules, ShutdownWords
 from ..quoting import to_bytes
 from ..schema import EQUAL, IMMUTABLE, OWN, PROTECTED, Option, Table
@@ -54,7 +54,12 @@ class Snapshots(Table, title="snapshotting"):
         check=_name_only("dbfilename", "filename", empty=True),
     )
     stop_writes_on_bgsave_error = Option(Flag(), True, "Whether writes are refused after a snapshot failed.")
-    rdbcompression = Option(Flag(), True, "Whether strings of more than 20 bytes are compressed (LZF) in a snapshot.")
+    rdbcompression = Option(
+        FlagOrWord({"lzf": True, "lz4": True, "zstd": True}),
+        True,
+        "Whether strings of more than 20 bytes are compressed (LZF) in a snapshot. Valkey's lzf, lz4 and zstd count "
+        "as yes.",
+    )
     rdbchecksum = Option(Flag(), True, "Whether a snapshot ends with a checksum.", mutable=IMMUTABLE)
     rdb_save_incremental_fsync = Option(Flag(), True, "Whether a snapshot is fsynced incrementally as it is written.")
     rdb_del_sync_files = Option(Flag(), False, "Whether the snapshot files of replication are deleted after use.")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from ..kinds import INT_MAX, LONG_MAX, Choice, Flag, Integer, Limit, Memory, Secret, Switches, Text
+from ..kinds import INT_MAX, LONG_MAX, Choice, Flag, FlagOrWord, Integer, Limit, Memory, Secret, Switches, Text
 from ..listkinds import PrimaryAddress
 from ..schema import EQUAL, IMMUTABLE, OWN, Option, Table
 from ..seeds import Seeds
@@ -336,9 +336,10 @@ class Cluster(Table, title="cluster"):
         "and net. Requests take longer while it is on.",
     )
     cluster_replica_no_failover = Option(
-        Flag(),
+        FlagOrWord({"if-empty": False}),
         False,
-        "Whether automatic failover is disabled for this replica.",
+        "Whether automatic failover is disabled for this replica. Valkey's if-empty counts as no, since "
+        "cluster-replica-validity-factor, unless it is 0, keeps a replica without a copy from being elected.",
         scope=OWN,
         aliases=("cluster-slave-no-failover",),
     )

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from ...config.redaction import redact
 from ...declaration.spec import Command
 from ...errors import ReplyError
-from ...persist.rdb.faults import more_databases
+from ...persist.rdb.faults import PATH_HASH, more_databases
 from ...state.call import restore_call, save_call
 from ...state.ports import DataPlane
 from ...state.session import Session
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
     from ..engine import Engine
 
 _DATABASE_DIGITS = 9
+_PATH_HASH_WRITES = ("PHSET", "PHMSET")
 
 
 class ReplayFault(ValueError):
@@ -127,6 +129,9 @@ class Replay:
         )
         if command is None:
             shown = words[0][:64].decode("utf-8", "backslashreplace")
+            if shown.upper() in _PATH_HASH_WRITES and len(words) > 1:
+                key = redact(self._engine.config, repr(words[1][:64]))
+                raise LookupError(f"The key {key} is {PATH_HASH},", "delete it in Valkey, and rewrite the AOF there")
             raise LookupError(f"Unknown command '{shown}'")
         return command
 

@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from ...config import Config
 from ..rdb.events import Aux
 from ..rdb.faults import RdbFault
+from ..rdb.opcodes import MAGICS
 from ..rdb.reader import RdbReader
 from .reader import AofFault, AofReader, Run
 
-_MAGICS = (b"REDIS", b"VALKEY")
 #: The bytes needed to detect an RDB preamble.
 _MAGIC_BYTES = 6
 
@@ -89,7 +89,7 @@ class FileCheck:
             self.damage = Damage(self.sound, "the file ends within a transaction", torn=True)
 
     def _begin(self, data: bytes) -> None:
-        if data.startswith(_MAGICS):
+        if data.startswith(MAGICS):
             self.snapshot = True
             self._rdb = RdbReader(Config())
         else:

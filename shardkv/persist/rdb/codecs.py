@@ -29,6 +29,7 @@ from . import (
     zipmap,
     zset_codec,
 )
+from .faults import PATH_HASH
 from .packing import Packing
 from .primitives import read_string
 from .rows import Decode, Encode
@@ -120,8 +121,12 @@ DECODERS: Final[dict[int, Decode]] = {
 }
 """The decoders for Redis's files, by type."""
 
-DECODERS_VALKEY: Final[dict[int, Decode]] = DECODERS | {opcodes.HASH_FIELD_TIMES_OLD: hash_codec.decode_valkey_hash}
-"""The decoders for Valkey's files."""
+DECODERS_VALKEY: Final[dict[int, Decode]] = {
+    **{kind: decode for kind, decode in DECODERS.items() if kind <= opcodes.STREAM_3},
+    opcodes.HASH_FIELD_TIMES_OLD: hash_codec.decode_valkey_hash,
+    opcodes.VALKEY_PATH_HASH: _refused(PATH_HASH),
+}
+"""The decoders for Valkey's files. From 22 on, its types are not those of Redis."""
 
 KEEPERS: Final[dict[int, Decode]] = {
     opcodes.STREAM_2: stream_codec.keeper(opcodes.STREAM_2),

@@ -76,10 +76,17 @@ class Repaired:
 
 
 @dataclass(frozen=True, slots=True)
+class Write:
+    """A command to run in the selected database, before the keys that follow are loaded (Valkey 9.2)."""
+
+    words: list[bytes]
+
+
+@dataclass(frozen=True, slots=True)
 class Ended:
     """The end of the file. ``checked``: it had a valid checksum."""
 
     checked: bool
 
 
-Event: TypeAlias = "Key | Opened | Aux | Select | Resize | SlotSize | Library | ModuleAux | Repaired | Ended"
+Event: TypeAlias = "Key | Opened | Aux | Select | Resize | SlotSize | Library | ModuleAux | Repaired | Write | Ended"

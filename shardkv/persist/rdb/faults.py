@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from ...errors import ReplyError
 
 if TYPE_CHECKING:
     from ...config import Config
+
+PATH_HASH: Final = "a path hash of Valkey, which shardkv does not have"
 
 
 def more_databases(config: Config, index: int) -> str:

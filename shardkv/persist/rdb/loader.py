@@ -12,10 +12,11 @@ from ...extensions import is_compiled
 from ...keyspace.database import CHECKED_OUT_MAX
 from ...keyspace.extended_values import EXTENDED_TYPES
 from ...keyspace.slots import key_slot
-from ...values.corruption import DamagedValue
+from ...values.corruption import DamagedValue, Malformed
 from ...values.hashes import HashValue
 from ...values.streams import StreamValue
-from .events import Aux, Ended, Event, Library, ModuleAux, Opened, Repaired, Select
+from . import opcodes
+from .events import Aux, Ended, Event, Library, ModuleAux, Opened, Repaired, Select, Write
 from .faults import RdbFault, missing_database
 from .reader import RdbReader
 
@@ -42,6 +43,7 @@ class RdbLoader:
     ``database`` returns a database by number or raises LookupError. Expired keys are skipped unless ``keep_expired``
     (on a replica, the primary expires keys). Their names are recorded up to ``remembered_max`` bytes. Raises RdbFault;
     the caller must drop what was loaded before it. Inconsistent values are repaired and listed in ``repairs``.
+    ``run_write`` runs a command of a Valkey file in the database of that number, or raises Malformed.
     """
 
     def __init__(
@@ -54,11 +56,14 @@ class RdbLoader:
         keep_importing: bool = False,
         size: int | None = None,
         remembered_max: int = 0,
+        run_write: Callable[[int, list[bytes]], None] | None = None,
     ) -> None:
         self._config = config
         # A node does not collect old cycles, so the reader must not keep its owner alive.
         take = None if load_keys is None else partial(RdbLoader._take, weakref.proxy(self))
         self.reader = RdbReader(config, size, keep=config.rdbchecksum, take=take, keep_importing=keep_importing)
+        self.reader.gives_writes = run_write is not None
+        self._run_write = run_write
         self._database = database
         self._current: Database | None = None
         self._filled: list[Database] = []
@@ -207,6 +212,16 @@ class RdbLoader:
         except DamagedValue as damaged:
             raise RdbFault(self.reader.offset, damaged.text.removeprefix("ERR ")) from None
 
+    def _apply(self, words: list[bytes]) -> None:
+        assert self._run_write is not None
+        index = self._begin_database().index
+        try:
+            self._run_write(index, words)
+        except Malformed as malformed:
+            raise RdbFault(self.reader.offset, str(malformed)) from None
+        if self._database(index) is not self._current:  # after SWAPDB
+            self._learn(Select(index))
+
     def _learn(self, event: Event) -> None:
         match event:
             case Select(index):
@@ -225,6 +240,10 @@ class RdbLoader:
                 self._repair(key, reason)
             case Opened():
                 self.opened = event
+                if self._run_write is not None and event.version == opcodes.VERSION_VALKEY_READ:
+                    self._keep_expired = True  # A later write may need the key, or extend its life.
+            case Write(words):
+                self._apply(words)
             case Ended(checked):
                 self.checked = checked
                 self._default_access_times()

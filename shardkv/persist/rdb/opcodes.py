@@ -6,6 +6,9 @@ from typing import Final
 
 MAGIC: Final = b"REDIS"
 MAGIC_VALKEY: Final = b"VALKEY"
+MAGIC_COMPRESSED: Final = b"VCS"
+#: How a snapshot can begin.
+MAGICS: Final = (MAGIC, MAGIC_VALKEY, MAGIC_COMPRESSED)
 #: Bytes of the magic with its version, the same for both: ``REDIS0010``, ``VALKEY080``.
 MAGIC_SIZE: Final = 9
 
@@ -19,12 +22,16 @@ VERSION_PRODUCERS: Final = 13
 VERSION_ARRAYS: Final = 14
 #: The highest supported Redis RDB version: Redis 8.10.
 VERSION_READ: Final = 15
-#: The supported Valkey RDB version.
+#: Written for Valkey if hash fields have expiry times: Valkey 9.0.
 VERSION_VALKEY: Final = 80
+#: The highest supported Valkey RDB version: Valkey 9.2.
+VERSION_VALKEY_READ: Final = 81
+VERSIONS_VALKEY: Final = (VERSION_VALKEY, VERSION_VALKEY_READ)
 
 # ---- between keys
 
 HASH_TEMPLATE: Final = 242
+VALKEY_WRITE: Final = 242  #: a command that ran while the snapshot was sent without a fork
 SLOT_IMPORT: Final = 243  #: Valkey: a slot was being imported; Redis: a module's metadata of a key
 SLOT_INFO: Final = 244
 FUNCTION2: Final = 245
@@ -66,6 +73,7 @@ SET_LISTPACK: Final = 20
 STREAM_3: Final = 21  #: with the last activity of consumers
 HASH_FIELD_TIMES_OLD: Final = 22  #: before Redis 7.4 was released; Valkey 9: its hash with field times
 HASH_LISTPACK_TIMES_OLD: Final = 23
+VALKEY_PATH_HASH: Final = 23
 HASH_FIELD_TIMES: Final = 24
 HASH_LISTPACK_TIMES: Final = 25
 STREAM_4: Final = 26  #: with idempotent producers

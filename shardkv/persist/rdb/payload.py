@@ -68,7 +68,7 @@ def unsealed(payload: bytes) -> tuple[bytes, int] | None:
         return None
     (version,) = _VERSION.unpack_from(payload, end)
     (crc,) = _CRC.unpack_from(payload, end + _VERSION.size)
-    known = 1 <= version <= opcodes.VERSION_READ or version == opcodes.VERSION_VALKEY
+    known = 1 <= version <= opcodes.VERSION_READ or version in opcodes.VERSIONS_VALKEY
     if not known or crc64(memoryview(payload)[: -_CRC.size]) != crc:
         return None
     return payload[:end], version
@@ -76,7 +76,7 @@ def unsealed(payload: bytes) -> tuple[bytes, int] | None:
 
 def load(body: bytes, version: int, config: Config) -> Any:
     """The value in a payload's body. Raises RdbFault unless it is exactly one valid value."""
-    decoders = DECODERS_VALKEY if version == opcodes.VERSION_VALKEY else DECODERS
+    decoders = DECODERS_VALKEY if version in opcodes.VERSIONS_VALKEY else DECODERS
     decode = decoders.get(body[0]) if body else None
     if decode is None:
         raise RdbFault(0, f"a value of the unknown RDB type {body[0]}" if body else "an empty payload")

@@ -13,9 +13,11 @@ from typing import TYPE_CHECKING, Final
 from ...config.redaction import redact
 from ...keyspace.slots import SLOT_COUNT, key_slot
 from ...values.corruption import Malformed
+from ..aof.reader import AofFault, Torn, cut
 from . import opcodes
 from .codecs import DECODERS, DECODERS_VALKEY, KEEPERS
-from .events import Aux, Ended, Event, Library, Opened, Repaired, Resize, Select, SlotSize
+from .compression import HEADER_SIZE, Frame
+from .events import Aux, Ended, Event, Library, Opened, Repaired, Resize, Select, SlotSize, Write
 from .faults import EmptyValue, RdbFault, Repairable, Short
 from .hash_templates import Templates
 from .module_codec import decode_aux
@@ -56,7 +58,10 @@ class RdbReader:
         self._take = take
         self.keep_importing = keep_importing
         self.verifies = config.rdbchecksum  #: whether a checksum is compared
+        self.gives_writes = False  #: whether the caller runs a ``Write``; otherwise a file with one is refused
+        self._compressed: tuple[Frame, RdbReader] | None = None  #: the frame, and the reader of its content
         self._valkey = False
+        self._is_inner = False  #: it reads the content of a frame
         self._size = size
         self._pending: list[bytes] = []  #: chunks that are not read yet
         self._held = 0  #: their total size
@@ -76,8 +81,16 @@ class RdbReader:
         if self.done:
             self.rest += chunk
             return iter(())
+        if self._compressed is not None:
+            return self._decompressed(*self._compressed, chunk)
         self._pending.append(chunk)
         self._held += len(chunk)
+        if not self.version and opcodes.MAGIC_COMPRESSED.startswith(self._pending[0][: len(opcodes.MAGIC_COMPRESSED)]):
+            self._pending = [data := b"".join(self._pending)]
+            if len(data) < HEADER_SIZE:
+                return iter(())
+            if data.startswith(opcodes.MAGIC_COMPRESSED) and not self._is_inner:
+                return self._open_compressed(data)
         if self._held < self._need:
             return iter(())
         return self._events()
@@ -95,6 +108,32 @@ class RdbReader:
         return self._keep and self.version >= _CHECKSUM_SINCE
 
     # ---- internals
+
+    def _open_compressed(self, data: bytes) -> Iterator[Event]:
+        inner = RdbReader(self._config, take=self._take, keep_importing=self.keep_importing)
+        inner.verifies = self._keep = False  # Valkey relies on the frame's checksums, which are optional.
+        inner.gives_writes, inner._is_inner = self.gives_writes, True
+        self._pending, self._held = [], 0
+        self._compressed = Frame(data[:HEADER_SIZE]), inner
+        yield from self._decompressed(*self._compressed, data[HEADER_SIZE:])
+
+    def _decompressed(self, frame: Frame, inner: RdbReader, chunk: bytes) -> Iterator[Event]:
+        """The events in a chunk of a compressed file, which is complete only at the end of its frame."""
+        for piece in frame.decompress(chunk):
+            yield from self._passed_on(inner, inner.feed(piece))
+        self.offset = frame.offset
+        if frame.rest is not None:
+            yield from self._passed_on(inner, inner.finish())
+            self.done, self.rest = True, frame.rest
+            yield Ended(False)
+
+    def _passed_on(self, inner: RdbReader, events: Iterator[Event]) -> Iterator[Event]:
+        for event in events:
+            self.version, self.importing, self.skipped_empty = inner.version, inner.importing, inner.skipped_empty
+            if not isinstance(event, Ended):
+                yield event
+        if inner.rest:
+            raise RdbFault(inner.offset, "the compressed data go on after the end of the snapshot")
 
     def _events(self, *, last: bool = False) -> Iterator[Event]:
         data = self._pending[0] if len(self._pending) == 1 else b"".join(self._pending)
@@ -176,6 +215,11 @@ class RdbReader:
                     raw, at = read_fixed(data, at + 1, 4)
                     expires = 1000 * int.from_bytes(raw, "little", signed=True)
                     continue
+                elif kind == opcodes.VALKEY_WRITE and self._valkey:
+                    write, at = self._write(data, at + 1)
+                    start = at
+                    yield write
+                    continue
                 elif kind == opcodes.HASH_TEMPLATE:
                     at = start = self._templates.read(data, at + 1)
                     continue
@@ -220,16 +264,32 @@ class RdbReader:
         if len(data) < opcodes.MAGIC_SIZE:
             raise Short(opcodes.MAGIC_SIZE)
         version = int(data[len(magic) : opcodes.MAGIC_SIZE])
-        known = version == opcodes.VERSION_VALKEY if valkey else 1 <= version <= opcodes.VERSION_READ
+        known = version in opcodes.VERSIONS_VALKEY if valkey else 1 <= version <= opcodes.VERSION_READ
         if not known:
-            most = f"{opcodes.VERSION_VALKEY} of Valkey" if valkey else f"1 to {opcodes.VERSION_READ}"
+            of_valkey = f"{opcodes.VERSION_VALKEY} to {opcodes.VERSION_VALKEY_READ} of Valkey"
+            most = of_valkey if valkey else f"1 to {opcodes.VERSION_READ}"
             raise RdbFault(0, f"an RDB file of version {version}, and only {most} can be read")
         self.version, self._valkey = version, valkey
         self._decoders = DECODERS_VALKEY if valkey else DECODERS
         if self._keep and version >= _CHECKSUM_SINCE:
-            self._decoders = self._decoders | KEEPERS
-        self._decoders = self._decoders | self._templates.decoders()
+            self._decoders = {kind: KEEPERS.get(kind, decode) for kind, decode in self._decoders.items()}
+        if not valkey:
+            self._decoders = self._decoders | self._templates.decoders()
         return Opened(version, valkey)
+
+    def _write(self, data: bytes, at: int) -> tuple[Write, int]:
+        """Read a command, which is encoded as in an AOF, and return the position after it too."""
+        if not self.gives_writes:
+            raise Malformed("commands of Valkey between the keys: start a node on this file, and let it SAVE")
+        try:
+            words, at = cut(data, at)
+        except Torn:
+            raise Short from None
+        except AofFault:
+            words = []
+        if not words:
+            raise Malformed("an invalid command between the keys")
+        return Write(words), at
 
     def _slot_import(self, data: bytes, at: int) -> int:
         """Read the name and the slot ranges of an unfinished import; return the position after them."""

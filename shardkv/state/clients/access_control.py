@@ -51,8 +51,11 @@ class Access:
         self._sessions = sessions
         self.users = users
         declared: dict[bytes, User] = {}
+        roles = users.new_roles()
+        for line in config.role:
+            roles.declare(*map(to_bytes, line))
         for line in config.user:
-            self.users.declare(line, declared)
+            self.users.declare(line, declared, roles)
         for user in declared.values():
             self.users.settle(user)
         self.log = RefusalLog()
