@@ -141,8 +141,8 @@ class PrimaryAddress(Kind[Endpoint | None]):
 class EventClasses(Kind[str]):
     """Letters of keyspace event classes, kept in Redis's order; ``A`` stands for all classes but m, n, o and c."""
 
-    _LETTERS = "Ag$lshzxeKEtmdnocaSTIV"
-    _ALL = "g$lshzxetda"
+    _LETTERS = "Ag$lshzxeKEtmdnocabSTIV"
+    _ALL = "g$lshzxetda"  #: These are shown as A even without b, as they were before there was a bitmap type.
 
     label = f"letters of {_LETTERS}"
 
@@ -153,7 +153,7 @@ class EventClasses(Kind[str]):
         if given >= set(self._ALL):
             # Redis omits n, o and c here, and so loses them at CONFIG REWRITE; we append them.
             return "A" + "".join(letter for letter in "KEmSTIVnoc" if letter in given)
-        return "".join(letter for letter in self._ALL + "nocKEmSTIV" if letter in given)
+        return "".join(letter for letter in self._ALL + "bnocKEmSTIV" if letter in given)
 
     def render(self, value: str) -> str:
         return value

@@ -30,6 +30,8 @@ def delete_keys(database: Database, keys: Iterable[bytes]) -> Sequence[bytes]:
     database.size -= len(deleted)
     database.expiring -= expiring
     database.emptied(emptied)
+    for key in deleted if database.blessed else ():
+        database.blessed.discard(key)
     return deleted + [key for key in others if database.discard(key)]
 
 

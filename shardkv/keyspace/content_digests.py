@@ -22,6 +22,7 @@ from ..values.lists import ListValue
 from ..values.sets import SetValue
 from ..values.streams import StreamValue
 from ..values.streams.ids import format_id
+from ..values.timed_sets import TimedSet
 from ..values.zsets import ZSetValue
 from .size_estimate import STRINGS
 from .table import Value
@@ -31,7 +32,7 @@ MASK: Final = (1 << 64) - 1
 _BATCH: Final = 1024
 #: An element of a stream, an array or a module's value takes about this much longer than one of a hash.
 _SLOWER: Final = 5
-_QUICK_TYPES: Final = (HashValue, ListValue, SetValue, ZSetValue)
+_QUICK_TYPES: Final = (HashValue, ListValue, SetValue, TimedSet, ZSetValue)
 
 _pack: Final = Packer().pack
 
@@ -42,12 +43,12 @@ def digest_of(item: object) -> int:
 
 
 def key_digest(key: bytes, value: Value, expiry: int | None, now: int) -> int | None:
-    """The digest of a key with its value and expiry time; None for a hash whose fields all expire before ``now``."""
+    """The digest of a key with its value and expiry time; None if all its fields or members expire before ``now``."""
     kind = type(value)
     if kind in STRINGS:
         return digest_of((key, expiry, _string(value)))
     try:
-        content = _hash(value, now) if kind is HashValue else _CONTENTS.get(kind, _module_value)(value)
+        content = _TIMED[kind](value, now) if kind in _TIMED else _CONTENTS.get(kind, _module_value)(value)
     except ReplyError as damaged:  # a stream from a snapshot is decoded at its first use
         content = digest_of(damaged.text)
     return None if content is None else digest_of((key, expiry, value.type_name, content))
@@ -97,6 +98,13 @@ def _set(value: SetValue) -> int:
     return sum(map(xxh3_64_intdigest, value)) & MASK
 
 
+def _timed_set(value: TimedSet, now: int) -> int | None:
+    times = value.expiries()
+    members = [member for member in value if times.get(member, now) >= now]
+    total = sum(digest_of(pair) for pair in times.items() if pair[1] >= now)
+    return sum(map(xxh3_64_intdigest, members), total) & MASK if members else None
+
+
 def _sorted_set(value: ZSetValue) -> int:
     return _in_order((score + 0.0, member) for score, member in value)  # a listpack has no negative zero
 
@@ -127,6 +135,7 @@ def _module_value(value: Any) -> int:
     return sum(map(digest_of, value.digest_items())) & MASK
 
 
+_TIMED: Final[dict[type, Callable[[Any, int], int | None]]] = {HashValue: _hash, TimedSet: _timed_set}
 _CONTENTS: Final[dict[type, Callable[[Any], int]]] = {
     ListValue: _in_order,
     SetValue: _set,

@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, Final
 
 from ..extensions import SharedField
 from ..values.deadlines import Deadlines
-from ..values.hashes import HashValue
 from ..values.streams import StreamValue
+from ..values.timed import TimedCollection
+from .blessings import Blessings
 from .extended_values import EXTENDED_TYPES, REVISIT_MS, is_extended
 from .feed import ChangeFeed
 from .key_usage import LFU_START, Frequency, Recency
@@ -35,6 +36,7 @@ class Database(SlotTables):
     """The keys of one database. Times are Unix milliseconds."""
 
     __slots__ = (
+        "blessed",
         "clock",
         "dirty",
         "expiring",
@@ -61,7 +63,9 @@ class Database(SlotTables):
         self.now: SharedField[int] = 0  #: keys expire before this: the batch's time, or 0 if another node decides
         self.clock: SharedField[int] = 0  #: the batch's time in seconds
         self.dirty: SharedField[int] = 0
-        self.hash_times = Deadlines()  #: hashes with expiring fields, each with a time no later than the first
+        #: hashes and sets with expiring fields or members, each with a time no later than the first
+        self.hash_times = Deadlines()
+        self.blessed: SharedField[Blessings] = Blessings()
         self.extended = Deadlines()  #: see ``extended_values``; each key with the time of its next visit
         self.freeing = Freeing(self.accounting)
         self.feed = ChangeFeed()  #: an engine replaces it with the one that all its databases share
@@ -88,8 +92,8 @@ class Database(SlotTables):
 
     @property
     def schedule_bytes(self) -> int:
-        """The memory of ``hash_times`` and ``extended``."""
-        return sum(schedule.memory() for schedule in (self.hash_times, self.extended) if schedule)
+        """The memory of ``hash_times``, ``extended`` and ``blessed``."""
+        return self.blessed.memory + sum(schedule.memory() for schedule in (self.hash_times, self.extended) if schedule)
 
     # ---- single keys
 
@@ -140,6 +144,8 @@ class Database(SlotTables):
         if value is None:
             return None
         self.size -= 1
+        if self.blessed.by_slot:
+            self.blessed.discard(key)
         if self.feed.prefixes:
             self.feed.changed(self.index, key)
         if not table:
@@ -152,7 +158,7 @@ class Database(SlotTables):
 
     def unschedule(self, key: bytes, value: Value) -> None:
         """A value has left its key."""
-        if type(value) is HashValue:
+        if isinstance(value, TimedCollection):
             if value.timed:
                 self.hash_times.drop(key)
         elif type(value) in EXTENDED_TYPES:
@@ -179,7 +185,7 @@ class Database(SlotTables):
             self.expiring += change
 
     def note_fields(self, key: bytes, first: int) -> None:
-        """Schedule active expiry for a hash whose first field expires at ``first``."""
+        """Schedule active expiry for a hash or set whose first field or member expires at ``first``."""
         known = self.hash_times.get(key)
         if known is None or first < known:
             self.hash_times.set(key, first)
@@ -247,6 +253,7 @@ class Database(SlotTables):
         self._release_maps()
         self.hash_times = Deadlines()
         self.extended = Deadlines()
+        self.blessed = Blessings()
         self.track_usage(self.usage)
 
     def take_over(self, other: Database) -> None:
@@ -258,6 +265,7 @@ class Database(SlotTables):
             setattr(self, name, getattr(other, name))
         self.expiring, self.volatile = other.expiring, other.volatile
         self.hash_times, self.extended = other.hash_times, other.extended
+        self.blessed = other.blessed
         if type(self.usage) is type(other.usage):
             self.usage = other.usage
             self.expect_unstamped()
@@ -274,6 +282,8 @@ class Database(SlotTables):
             first = other.hash_times.get(key)
             if first is not None:
                 self.note_fields(key, first)
+        for key in other.blessed:
+            self.blessed.add(key)
         for key in other.extended:
             self.note_extended(key)
         for slot in other.live:
@@ -282,7 +292,8 @@ class Database(SlotTables):
     def check(self) -> None:
         """Assert the invariants."""
         assert sorted(self.live) == [slot for slot, table in enumerate(self.values) if table]
-        assert all(type(self.view(key)) is HashValue for key in self.hash_times)
+        assert all(isinstance(self.view(key), TimedCollection) for key in self.hash_times)
+        assert all(self.view(key) is not None for key in self.blessed)
         assert all(type(self.view(key)) in EXTENDED_TYPES for key in self.extended)
         assert self.occupied.count(1) == len(self.live)
         assert 1 not in NO_SLOTS

@@ -129,7 +129,7 @@ def delete_embedded(tables, list keys):
         entry = find_entry(table, key)
         if entry == NULL:
             continue
-        if entry.kind == AS_OBJECT or entry.kind == AS_TIMED_HASH:
+        if entry.kind == AS_OBJECT or entry.kind >= AS_TIMED_HASH:
             others.append(name)
             continue
         expiring += entry.expires

@@ -1,4 +1,4 @@
-"""Values that no RDB version before 13 can hold: arrays, and streams with idempotent producers or released entries.
+"""Values that need RDB 13 or later: arrays, bitmaps, and streams with idempotent producers or released entries.
 
 A database lists the keys that may have one (``Database.extended``), so that a snapshot knows its version without a walk
 over all keys. A background step revisits them, drops stale keys from the list and expires idempotent IDs.
@@ -9,9 +9,10 @@ from __future__ import annotations
 from typing import Final
 
 from ..values.arrays import ArrayValue
+from ..values.bitmaps import BitmapValue
 from ..values.streams import StreamValue
 
-EXTENDED_TYPES: Final = (ArrayValue, StreamValue)
+EXTENDED_TYPES: Final = (ArrayValue, BitmapValue, StreamValue)
 REVISIT_MS: Final = 60_000
 
 
@@ -19,4 +20,4 @@ def is_extended(value: object) -> bool:
     """Whether a value needs the formats of Redis 8.6 or later."""
     if type(value) is StreamValue:
         return value.producers is not None or any(group.released for group in value.groups.values())
-    return type(value) is ArrayValue
+    return type(value) in EXTENDED_TYPES

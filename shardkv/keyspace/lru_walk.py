@@ -10,6 +10,7 @@ from __future__ import annotations
 from array import array
 from bisect import bisect, bisect_left
 from collections.abc import Sequence
+from itertools import compress
 from typing import TYPE_CHECKING, Final
 
 from ..extensions import is_compiled
@@ -53,6 +54,8 @@ class Walk:
                     self._cursors.get(database, self._first),
                     min(share, database.size, EXAMINED_MAX),
                 )
+                if database.blessed:
+                    keys, stamps = _without_blessed(database, keys, stamps)
                 worths = array("q", database.usage.worths(stamps))
                 examined.append((database, keys, worths))
                 every += worths
@@ -73,6 +76,13 @@ class Walk:
                     count -= len(chosen)
                     found.append((database, chosen))
         return found
+
+
+def _without_blessed(
+    database: Database, keys: Sequence[bytes], stamps: Sequence[int]
+) -> tuple[list[bytes], array[int]]:
+    evictable = [key not in database.blessed for key in keys]
+    return list(compress(keys, evictable)), array("q", compress(stamps, evictable))
 
 
 def gather(

@@ -74,6 +74,8 @@ class Drawing:
         for database in self._rng.sample(databases, len(databases)):
             keys: list[bytes] = []
             self._judge(database, share, keys, [])
+            if database.blessed:
+                keys = [key for key in keys if key not in database.blessed]
             self._rng.shuffle(keys)
             drawn.append((database, keys[:share]))
         if len(drawn) == 1:
@@ -120,6 +122,8 @@ class Drawing:
         for key in self._pool.get(database, ()):
             if database.expiry(key) is not None:
                 drawn.setdefault(key_slot(key), []).append(key)
+        if database.blessed:  # They are often the oldest keys, and would fill the pool.
+            drawn = {slot: [key for key in names if key not in database.blessed] for slot, names in drawn.items()}
         keys += chain.from_iterable(drawn.values())
         worths += self._worths(database, drawn)
 

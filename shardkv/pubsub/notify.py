@@ -1,9 +1,9 @@
 """Keyspace events: to which class each belongs, and which of them ``notify-keyspace-events`` asks for.
 
 A class is a letter, as in the option: ``g`` generic, ``$`` strings, ``l`` lists, ``s`` sets, ``h`` hashes, ``z`` sorted
-sets, ``t`` streams, ``a`` arrays, ``x`` expired, ``e`` evicted, ``d`` modules, ``m`` misses, ``n`` new keys, ``o``
-overwritten keys, ``c`` changed types. ``A`` is all of them but the last four. ``K`` publishes by key, ``E`` by event;
-for ``S``, ``T``, ``I`` and ``V`` see ``field_events``.
+sets, ``t`` streams, ``a`` arrays, ``b`` bitmaps, ``x`` expired, ``e`` evicted, ``d`` modules, ``m`` misses, ``n`` new
+keys, ``o`` overwritten keys, ``c`` changed types. ``A`` is all of them but the last four. ``K`` publishes by key, ``E``
+by event; for ``S``, ``T``, ``I`` and ``V`` see ``field_events``.
 """
 
 from __future__ import annotations
@@ -13,18 +13,19 @@ from functools import lru_cache
 from typing import Final
 
 #: The letters that ``A`` stands for.
-ALL: Final = "g$lshzxetda"
+ALL: Final = "g$lshzxetdab"
 
 _EVENTS: Final = {
-    "g": "del expire persist rename_from rename_to move_from move_to copy_to restore ts.incrby ts.decrby",
+    "g": "del expire persist rename_from rename_to move_from move_to copy_to restore bless unbless ts.incrby ts.decrby",
     "$": "set setrange append incrby incrbyfloat setbit pfadd",
     "l": "lpush rpush lpop rpop linsert lset lrem ltrim sortstore",
-    "s": "sadd srem spop sinterstore sunionstore sdiffstore",
+    "s": "sadd srem spop sinterstore sunionstore sdiffstore sexpire spersist sexpired",
     "h": "hset hincrby hincrbyfloat hdel hexpire hpersist hexpired",
     "z": "zadd zincr zrem zremrangebyscore zremrangebyrank zremrangebylex zpopmin zpopmax zunionstore zinterstore "
     "zdiffstore zrangestore geosearchstore georadiusstore",
     "t": "xadd xdel xtrim xsetid xgroup-create xgroup-createconsumer xgroup-delconsumer xgroup-destroy xgroup-setid",
     "a": "arset armset arinsert arring arseek ardel ardelrange",
+    "b": "bitmap:setbit bitmap:set",
     "x": "expired",
     "e": "evicted",
     "m": "keymiss",
@@ -32,6 +33,9 @@ _EVENTS: Final = {
     "o": "overwritten",
     "c": "type_changed",
 }
+
+#: The events of the bitmap type have a class of their own, but the same names as those of strings.
+PUBLISHED_AS: Final = {"bitmap:setbit": "setbit", "bitmap:set": "set"}
 
 CLASS_OF: Final[dict[str, str]] = {event: letter for letter, events in _EVENTS.items() for event in events.split()}
 """The class letter of every core event. Other events are those of modules."""

@@ -45,6 +45,7 @@ class Replica:
     speaks_psync2: bool = False
     reads_redis: bool = False  #: REPLCONF capa rdb-12: field times in the form of Redis
     reads_extended: bool = field(default=False, kw_only=True)  #: REPLCONF capa rdb-14
+    reads_8_12: bool = field(default=False, kw_only=True)  #: REPLCONF capa rdb-17
     follows: str = field(default="", kw_only=True)  #: the id of its primary in a cluster
     version: str = ""
     tail_only: bool = field(default=False, kw_only=True)  #: it accepts only a partial resynchronization

@@ -62,6 +62,8 @@ ANNOUNCED_VERSION: Final = b"9.2.0"
 READS: Final = b"rdb-12"
 #: Announces support for Redis 8.8's data and commands, which versions before 0.1.0 (06737c1) lack.
 READS_EXTENDED: Final = b"rdb-14"
+#: The same for Redis 8.12, whose data and commands versions before 0.9.0 lack.
+READS_8_12: Final = b"rdb-17"
 #: Precedes the id of the cluster node that the replica means to follow. Another one may have its address now.
 FOLLOWS: Final = b"follows-"
 #: Announces that the replica wants only the rest of the stream, which a replica without a primary can give too.
@@ -299,7 +301,7 @@ class ReplicaLink:
         if settings.announce_ip:
             requests.append(("REPLCONF ip-address", (b"REPLCONF", b"ip-address", settings.announce_ip)))
         follows = [FOLLOWS + settings.primary] if settings.primary else []
-        named = (b"eof", b"psync2", READS, READS_EXTENDED, *follows, *[TAIL_ONLY] * settings.tail_only)
+        named = (b"eof", b"psync2", READS, READS_EXTENDED, READS_8_12, *follows, *[TAIL_ONLY] * settings.tail_only)
         abilities = [word for ability in named for word in (b"capa", ability)]
         requests.append(("REPLCONF capa", (b"REPLCONF", *abilities)))
         requests.append(("REPLCONF version", (b"REPLCONF", b"version", ANNOUNCED_VERSION)))

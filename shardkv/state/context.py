@@ -20,8 +20,8 @@ from ..keyspace.lazy_free import LONG
 from ..keyspace.slots import key_slot
 from ..resp.numbers import INT64_MAX, INT64_MIN
 from ..resp.replies import NO_REPLY
-from ..values.hashes import HashValue
 from ..values.stored import type_name
+from ..values.timed import TimedCollection
 from .batch_time import BatchTime
 from .call import Call
 from .clients.clients import Clients
@@ -278,7 +278,7 @@ class Context(Call):
             db.freeing.give(old, db.weigh_now)
         if type(value) in db.feed.types:
             db.feed.add(db.index, key)
-        if type(value) is HashValue and (first := value.next_expiry) is not None:
+        if isinstance(value, TimedCollection) and (first := value.next_expiry) is not None:
             db.note_fields(key, first)
         elif type(value) in EXTENDED_TYPES:
             db.note_extended(key)

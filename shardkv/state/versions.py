@@ -9,7 +9,7 @@ from typing import Final
 
 from .. import __version__
 
-REDIS_VERSION: Final = "8.10.0"
+REDIS_VERSION: Final = "8.12.0"
 SHARDKV_VERSION: Final = __version__
 
 

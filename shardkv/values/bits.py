@@ -6,8 +6,10 @@ in C.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import re
+from collections.abc import Iterator, Sequence
 from enum import Enum
+from itertools import compress
 from operator import and_, or_, xor
 from typing import TYPE_CHECKING, Final, TypeAlias
 
@@ -89,6 +91,14 @@ def find_bit(text: Text, bit: int, first: int, last: int) -> int | None:
         if rest:
             return _first_in(rest[0] ^ passed, 0xFF, at + len(chunk) - len(rest))
     return _first_in(text[end] ^ passed, tail, end)
+
+
+def bit_offsets(text: Text, bit: int, first: int, last: int) -> Iterator[int]:
+    """The positions of each ``bit`` from bit ``first`` to bit ``last``, both inside the string."""
+    for found in re.compile(rb"[^\0]{1,64}" if bit else rb"[^\xff]{1,64}").finditer(text, first >> 3, (last >> 3) + 1):
+        start, end = 8 * found.start(), 8 * found.end()
+        digits = f"{int.from_bytes(found[0]):0{end - start}b}"[max(0, first - start) :]
+        yield from compress(range(max(first, start), min(last + 1, end)), map(str(bit).__eq__, digits))
 
 
 def _first_in(byte: int, mask: int, place: int) -> int | None:

@@ -1,4 +1,4 @@
-"""A priority queue of named deadlines, for expiring hash fields and the hashes that have them."""
+"""A priority queue of named deadlines, for expiring hash fields and set members, and the keys that have them."""
 
 from __future__ import annotations
 

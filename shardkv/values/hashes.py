@@ -7,22 +7,21 @@ fields such as a job or a session, still has the compact encoding.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
 from typing import TYPE_CHECKING, ClassVar, Final, Protocol
 
-from ..extensions import SharedField
 from .buckets import Elements
 from .corruption import Malformed
 from .deadlines import Deadlines
 from .listpack import EMPTY
-from .packs import HASH, OBJECT_BYTES, RECORD, TIMED_HASH, Collection, Pack, fits
+from .packs import HASH, RECORD, TIMED_HASH, Pack, fits
 from .random_picks import pick, sample
+from .timed import TimedCollection, Wording
 
 if TYPE_CHECKING:
     from random import Random
 
-    from .heap import Movable
 
 #: The most fields of a record, and the most bytes that it may have together with the text that is added to it.
 RECORD_FIELDS_MAX: Final = 64
@@ -56,16 +55,17 @@ def _paired(pairs: Sequence[bytes]) -> Iterator[tuple[bytes, bytes]]:
     return zip(words, words, strict=True)
 
 
-class HashValue(Collection):
+class HashValue(TimedCollection):
     """A hash. Methods that change it take the current limits."""
 
-    __slots__ = ("_times",)
+    __slots__ = ()
 
     type_name: ClassVar[str] = "hash"
+    wording: ClassVar[Wording] = Wording("h", "fields", "hdel")
 
     def __init__(self, data: Pack | Elements[bytes] | None = None) -> None:
         self._data: Pack | Elements[bytes] = Pack(HASH) if data is None else data
-        self._times: SharedField[Deadlines | None] = None  #: of a large hash, once a field was given a time
+        self._times = None
 
     @classmethod
     def of(cls, pairs: Sequence[bytes], limits: HashLimits) -> HashValue:
@@ -178,46 +178,7 @@ class HashValue(Collection):
         self._times = Deadlines(self.expiries()) if self.timed else None
         self._data = Elements(self.as_dict())
 
-    def delete(self, field: bytes) -> bool:
-        """Remove a field; whether it existed."""
-        data = self._data
-        if isinstance(data, Pack):
-            if (row := data.find(field)) >= 0:
-                data.splice(row, row + 1)
-            return row >= 0
-        if self._times is not None:
-            self._times.drop(field)
-        return data.pop(field) is not None
-
     # ---- field expiration
-
-    @property
-    def timed(self) -> bool:
-        """Whether a field was ever given a time."""
-        data = self._data
-        return data.kind == TIMED_HASH if isinstance(data, Pack) else self._times is not None
-
-    def expiry(self, field: bytes) -> int | None:
-        """When a field expires, or None."""
-        data = self._data
-        if isinstance(data, Pack) and data.kind == TIMED_HASH and (row := data.find(field)) >= 0:
-            return int(data.slice(row, row + 1)[2]) or None
-        return None if self._times is None else self._times.get(field)
-
-    def expiries(self) -> dict[bytes, int]:
-        """The times of all fields that have one."""
-        data = self._data
-        if isinstance(data, Pack) and data.kind == TIMED_HASH:
-            return {field: int(at) for field, at in zip(data.column(0), data.column(2), strict=True) if at != b"0"}
-        return {} if self._times is None else dict(self._times.items())
-
-    @property
-    def next_expiry(self) -> int | None:
-        """When the next field expires, or None."""
-        data = self._data
-        if isinstance(data, Pack) and data.kind == TIMED_HASH:
-            return data.soonest() or None
-        return None if self._times is None else self._times.next
 
     def make_room_for_times(self) -> None:
         """Become ``timed``."""
@@ -228,43 +189,6 @@ class HashValue(Collection):
             if isinstance(data, Pack):
                 self.enlarge()
             self._times = Deadlines()
-
-    def expire_at(self, field: bytes, at: int) -> None:
-        """Set the expiry time of an existing field."""
-        self.make_room_for_times()
-        if self._times is None:
-            self._write_time(field, max(at, 1))  # in a listpack 0 stands for none
-        else:
-            self._times.set(field, at)
-
-    def persist(self, field: bytes) -> bool:
-        """Remove a field's expiry time; whether it had one."""
-        if self._times is not None:
-            return self._times.drop(field)
-        if had := self.expiry(field) is not None:
-            self._write_time(field, 0)
-        return had
-
-    def _write_time(self, field: bytes, at: int) -> None:
-        data = self._data
-        assert isinstance(data, Pack)
-        row = data.find(field)
-        data.splice(row, row + 1, (field, data.slice(row, row + 1)[1], b"%d" % at))
-
-    def expire_fields(self, now: int, limit: int) -> list[bytes]:
-        """Remove up to ``limit`` fields that expired before ``now``, and return their names, earliest first."""
-        data = self._data
-        if self._times is not None:
-            due = self._times.due(now, limit)
-        elif isinstance(data, Pack) and data.kind == TIMED_HASH:
-            due = [field for _, field in sorted(data.due(now))[:limit]]
-        else:
-            due = []
-        return list(filter(self.delete, due))
-
-    def expire_among(self, now: int, fields: Iterable[bytes]) -> list[bytes]:
-        """Remove those of ``fields`` that expired before ``now``, and return their names."""
-        return [field for field in fields if (at := self.expiry(field)) is not None and at < now and self.delete(field)]
 
     def among(self, now: int, fields: Iterable[bytes]) -> HashValue:
         """A new hash with those of ``fields`` that exist and have not expired at ``now``."""
@@ -278,35 +202,7 @@ class HashValue(Collection):
                     made.expire_at(field, at)
         return made
 
-    def set_expiries(self, times: Mapping[bytes, int]) -> None:
-        """Give times to existing fields."""
-        for field, at in times.items():
-            self.expire_at(field, at)
-
     # ---- for the keyspace
-
-    def copy(self) -> HashValue:
-        """An independent copy."""
-        data = self._data
-        made = HashValue(data.copy() if isinstance(data, Pack) else Elements(data))
-        made._times = None if self._times is None else self._times.copy()
-        return made
-
-    def take_apart(self) -> Iterator[object]:
-        """Free the hash incrementally, one batch per iteration. It must not be used afterwards."""
-        if isinstance(self._data, Elements):
-            yield from self._data.take_apart()
-        if self._times is not None:
-            yield from self._times.take_apart()
-
-    @property
-    def parts(self) -> tuple[Movable, ...]:
-        """See ``Collection``."""
-        return super().parts + (() if self._times is None else self._times.parts)
-
-    def memory(self, samples: int | None = None) -> int:
-        """The size in bytes, from running totals."""
-        return OBJECT_BYTES + self._data.memory(samples) + (0 if self._times is None else self._times.memory())
 
     def check(self) -> None:
         """Assert the invariants."""

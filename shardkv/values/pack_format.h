@@ -11,7 +11,7 @@
 #include "blocks.h"
 
 /* The kinds of compact encodings, as in packs.py. They continue the kinds of values in entries.h. */
-enum { AS_LIST = 3, AS_SET, AS_INTSET, AS_ZSET, AS_HASH, AS_RECORD, AS_TIMED_HASH };
+enum { AS_LIST = 3, AS_SET, AS_INTSET, AS_ZSET, AS_HASH, AS_RECORD, AS_TIMED_HASH, AS_TIMED_SET };
 
 enum { PACK_HEADER = 6, PACK_END = 0xFF, EMPTY_PACK = 7, INTSET_HEADER = 8, DIGITS_MAX = 24 };
 
@@ -129,10 +129,10 @@ static inline const char *element_text(const uint8_t *at, char *buffer, Py_ssize
 }
 
 /* The earliest time in a timed hash, or 0. */
-static inline int64_t soonest_time(uint8_t *pack) {
+static inline int64_t soonest_time(int kind, uint8_t *pack) {
     int64_t soonest = 0;
     for (uint8_t *at = pack_first(pack); *at != PACK_END; at = next_element(at)) {
-        int64_t time = element_integer(at = skip_elements(at, 2));
+        int64_t time = element_integer(at = skip_elements(at, width_of(kind) - 1));
         if (time && (!soonest || time < soonest)) soonest = time;
     }
     return soonest;

@@ -7,7 +7,7 @@ from .pages cimport Count
 
 cdef extern from "pack_format.h":
     enum:
-        AS_LIST, AS_SET, AS_INTSET, AS_ZSET, AS_HASH, AS_RECORD, AS_TIMED_HASH
+        AS_LIST, AS_SET, AS_INTSET, AS_ZSET, AS_HASH, AS_RECORD, AS_TIMED_HASH, AS_TIMED_SET
         PACK_HEADER, PACK_END, EMPTY_PACK, INTSET_HEADER, DIGITS_MAX
 
     ctypedef struct Encoded:
@@ -35,7 +35,7 @@ cdef extern from "pack_format.h":
     bint holds_text(const uint8_t *at) noexcept
     int64_t element_integer(const uint8_t *at) noexcept
     const char *element_text(const uint8_t *at, char *buffer, Py_ssize_t *size) noexcept
-    int64_t soonest_time(uint8_t *pack) noexcept
+    int64_t soonest_time(int kind, uint8_t *pack) noexcept
 
     void encode_integer(Encoded *made, int64_t number) noexcept
     void encode_element(Encoded *made, const char *text, Py_ssize_t size) noexcept

@@ -134,15 +134,15 @@ cdef bint has_ordered_scores(uint8_t *pack) noexcept:
     return True
 
 
-cdef bint has_valid_times(uint8_t *pack) noexcept:
-    """Whether each row of a timed hash ends with a time of 48 bits, and one of these is not zero."""
+cdef bint has_valid_times(int kind, uint8_t *pack) noexcept:
+    """Whether each row of a timed hash or set ends with a time of 48 bits, and one of these is not zero."""
     cdef uint8_t *at = pack_first(pack)
     while at[0] != PACK_END:
-        at = skip_elements(at, 2)
+        at = skip_elements(at, width_of(kind) - 1)
         if holds_text(at) or not 0 <= element_integer(at) < <int64_t>1 << 48:
             return False
         at = next_element(at)
-    return soonest_time(pack) != 0
+    return soonest_time(kind, pack) != 0
 
 
 cdef bint is_valid(int kind, uint8_t *start, Py_ssize_t size, Py_ssize_t most, Py_ssize_t longest) except -1:
@@ -156,7 +156,7 @@ cdef bint is_valid(int kind, uint8_t *start, Py_ssize_t size, Py_ssize_t most, P
         return True
     if pack_count(start) % width_of(kind) or not has_short_rows(start, kind, longest):
         return False
-    if kind == AS_TIMED_HASH and not has_valid_times(start):
+    if kind >= AS_TIMED_HASH and not has_valid_times(kind, start):
         return False
     return (kind != AS_ZSET or has_ordered_scores(start)) and has_distinct_rows(start, width_of(kind))
 
@@ -268,16 +268,16 @@ cdef class Pack(CompactEncoding):
         return start
 
     def soonest(self):
-        assert self.kind == AS_TIMED_HASH
-        return soonest_time(start_of(self))
+        assert self.kind >= AS_TIMED_HASH
+        return soonest_time(self.kind, start_of(self))
 
     def due(self, int64_t now):
         cdef list found = []
         cdef uint8_t *at = pack_first(start_of(self))
         cdef uint8_t *time
-        assert self.kind == AS_TIMED_HASH
+        assert self.kind >= AS_TIMED_HASH
         while at[0] != PACK_END:
-            time = skip_elements(at, 2)
+            time = skip_elements(at, width_of(self.kind) - 1)
             if 0 < element_integer(time) < now:
                 found.append((element_integer(time), bytes_at(at)))
             at = next_element(time)

@@ -23,9 +23,10 @@ if TYPE_CHECKING:
     from .heap import Movable
 
 #: The kinds of compact encodings. A record is a hash with few fields that Redis would hold in a ``hashtable``.
-LIST, SET, INTSET, ZSET, HASH, RECORD, TIMED_HASH = range(3, 10)
-#: The elements of a row, by kind: a member; a member and its score; a field, its value and perhaps its time.
-WIDTHS: Final = {LIST: 1, SET: 1, ZSET: 2, HASH: 2, RECORD: 2, TIMED_HASH: 3}
+#: From TIMED_HASH on, each row ends with an expiry time, or with 0.
+LIST, SET, INTSET, ZSET, HASH, RECORD, TIMED_HASH, TIMED_SET = range(3, 11)
+#: The elements of a row, by kind: a member; a member and its score or time; a field, its value and perhaps its time.
+WIDTHS: Final = {LIST: 1, SET: 1, ZSET: 2, HASH: 2, RECORD: 2, TIMED_HASH: 3, TIMED_SET: 2}
 
 #: Bounds of the ``*-max-listpack-*`` options. Within them the header of a listpack can hold its count and its size.
 ROWS_MAX: Final = 10_000
@@ -120,12 +121,14 @@ class Pack:
         return len(elements)
 
     def soonest(self) -> int:
-        """The earliest time in a timed hash, or 0."""
-        return min(filter(None, map(int, self.column(2))), default=0)
+        """The earliest time in a timed hash or set, or 0."""
+        return min(filter(None, map(int, self.column(self._width - 1))), default=0)
 
     def due(self, now: int) -> list[tuple[int, bytes]]:
-        """The fields of a timed hash that expired before ``now``, each after its time."""
-        return [(at, field) for at, field in zip(map(int, self.column(2)), self, strict=True) if 0 < at < now]
+        """The fields or members that expired before ``now``, each after its time."""
+        return [
+            (at, field) for at, field in zip(map(int, self.column(self._width - 1)), self, strict=True) if 0 < at < now
+        ]
 
     def score(self, member: bytes) -> float | None:
         """The score in a sorted set, or None."""

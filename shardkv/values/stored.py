@@ -10,7 +10,7 @@ from typing import Any, Protocol, Self
 from .strings import string_encoding
 
 #: What TYPE replies for values that belong to no module.
-CORE_TYPES = frozenset({"string", "list", "set", "zset", "hash", "stream", "array"})
+CORE_TYPES = frozenset({"string", "list", "set", "zset", "hash", "stream", "array", "bitmap"})
 _STRINGS = (bytes, int, bytearray)
 
 

@@ -63,6 +63,7 @@ TABLES: Final = {
     "hundred-nodes": "96 nodes in the production configuration form, take writes for ten minutes, and lose a host",
     "vectors": "vector sets: CPU time of VADD and VSIM, and recall",
     "modules": "the built-in modules beside Redis Stack (SHARDKV_REDIS_STACK): CPU time and memory",
+    "expiring-members": "a million expiring set members beside a million expiring hash fields: CPU time and memory",
     "retention": "time series: memory and waits during ten million TS.ADD with a retention period",
     "search": "100,000 documents beside Redis Stack: indexing, thirteen queries, memory",
     "search-scale": "a million small documents: growth of costs, waits of other clients",

@@ -19,6 +19,7 @@ with FROZEN.open() as _table:
 
 # What is not in 7.0, and where it comes from.
 LATER = {
+    "bitmap-default-roaring": "8.12",
     "bio-cpulist": "7.2 spells it with a dash; the old name is its alias",
     "server-cpulist": "7.2 spells it with a dash; the old name is its alias",
     "bgsave-cpulist": "7.2 spells it with a dash; the old name is its alias",

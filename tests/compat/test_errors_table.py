@@ -60,7 +60,7 @@ CHANGED: Final[dict[str, tuple[str, str]]] = {
     "nosuchcmd": ("ERR unknown command 'nosuchcmd'", "8.8 mentions no arguments where there are none"),
     "CONFIG SET notify-keyspace-events Q": (
         "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid event class "
-        "character. Use 'Ag$lshzxeKEtmdnocaSTIV'.",
+        "character. Use 'Ag$lshzxeKEtmdnocabSTIV'.",
         "8.8 has more letters",
     ),
     "CONFIG SET maxmemory-policy foo": (

@@ -44,6 +44,7 @@ OURS: Final = {
     "hash_template_keys": "Redis 8.10",
     "used_memory_hash_templates": "Redis 8.10",
     "backup_in_progress": "Redis 8.10",
+    "blessed_keys": "Redis 8.12",
     "evicted_scripts": "Redis 7.4",
     "used_memory_peak_time": "Redis 8.0",
     "expired_subkeys": "Redis 8.0",

@@ -31,6 +31,12 @@ def _without_last_id(stream: list[list[bytes]]) -> list[list[bytes]]:
 
 
 KNOWN = [
+    Difference("Redis 8.12 reaches the elements beyond a gap", "array: ARLASTITEMS", "ARLASTITEMS y 100"),
+    Difference(
+        "Redis 8.12 has the event class b",
+        request="CONFIG SET notify-keyspace-events Q",
+        accept=lambda want, have: want.replace(b"aSTIV", b"abSTIV") == have,
+    ),
     Difference(
         "propagated as commands that older replicas know",
         request="DELEX|MSETEX|SET .* (?i:IF)",

@@ -33,4 +33,4 @@ def test_the_workload_writes_every_type():
         for words in workload.write("tag"):
             client.raw(*words)
             types.add(client("TYPE", words[1]))
-    assert types >= {"string", "hash", "list", "set", "zset", "stream", "array", *config.module_types}
+    assert types >= {"string", "hash", "list", "set", "zset", "stream", "array", "bitmap", *config.module_types}

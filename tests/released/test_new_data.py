@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from shardkv.persist.rdb.payload import sealed
-from tests.released.released import BEFORE_MODULES, ThirdReleasedNode
+from tests.released.released import BEFORE_MODULES, NinthReleasedNode, ThirdReleasedNode
+from tests.support.lines import ask
 from tests.support.oracle import SETTINGS
 from tests.support.processes import Node, wait_for
 from tests.support.replication import digests_agree, link_is_up
@@ -46,3 +47,24 @@ def test_a_released_replica_loads_an_index_whose_field_is_named_like_an_option()
             old.must("REPLICAOF", node.host, node.port)
             wait_for(lambda: link_is_up(old), 30)
             assert old.must("FT.SEARCH", "i", "@weight:[1 99]", "NOCONTENT") == [1, b"anvil"]
+
+
+@pytest.mark.extended
+def test_the_data_of_redis_8_12_wait_until_the_replica_is_upgraded():
+    refused = (
+        "SEXPIRE s 9 MEMBERS 1 a; SADDEX s MEMBERS 1 b; BLESS SET s NO-EVICT; SETBIT b 1 1; BITOP NOT b text; "
+        "RESTORE r 0 <bitmap>; CMS.INITBYDIM d 9 3 CELL_SIZE 1; CMS.INCRBY c a -1; "
+        "FT.CREATE i SCHEMA v VECTOR HNSW 8 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2 COMPRESSION SQ8"
+    )
+    options = {"bitmap_default_roaring": "yes", "json_auto_create_deep_paths": "yes", "repl_diskless_sync_delay": 0}
+    with Node(**SETTINGS, **options) as node, node.client() as new:
+        with NinthReleasedNode(**SETTINGS) as released, released.client() as old:
+            old.must("REPLICAOF", node.host, node.port)
+            wait_for(lambda: link_is_up(old), 30)
+            ask(new.must, "SADD s a; SET text x; CMS.INITBYDIM c 9 3; ZADD z 1 a; ZMOVE z y MIN; MOVE y 1 REPLACE")
+            new.must("JSON.SET", "j", "$.a.b", 1)
+            assert all(reply.text.endswith("upgrade it first") for reply in ask(new, refused))
+            wait_for(lambda: digests_agree(old, new), 20)
+            assert b"sync_full:1" in new.must("INFO", "stats")
+        wait_for(lambda: b"connected_slaves:0" in new.must("INFO", "replication"), 20)
+        ask(new.must, refused)

@@ -119,7 +119,7 @@ def test_a_refused_restore_changes_nothing(kv: EngineClient, payload: bytes) -> 
     for words, text in (
         ((0, payload[:-1] + b"x", "REPLACE"), CHECKSUM),
         ((0, b"", "REPLACE"), CHECKSUM),
-        ((0, sealed(b"\x00\x05hello", 16), "REPLACE"), CHECKSUM),
+        ((0, sealed(b"\x00\x05hello", 18), "REPLACE"), CHECKSUM),
         ((0, sealed(b"\x00\x06hello"), "REPLACE"), "ERR Bad data format"),
         ((0, sealed(b"\x00\x05hello?"), "REPLACE"), "ERR Bad data format"),
         ((0, sealed(b""), "REPLACE"), "ERR Bad data format"),

@@ -92,3 +92,10 @@ def test_arop_keeps_the_sign_of_zero_as_redis_does(kv: EngineClient) -> None:
     assert [kv("AROP", "a", 0, 1, name) for name in ("MIN", "MAX", "SUM")] == ["0", "0", "0"]
     assert [kv("AROP", "a", 1, 1, name) for name in ("MIN", "MAX", "SUM")] == ["-0", "-0", "-0"]
     assert [kv("AROP", "a", 1, 2, name) for name in ("MIN", "MAX", "SUM")] == ["-0", "5", "5"]
+
+
+def test_arlastitems_reaches_the_elements_beyond_a_gap(kv: EngineClient) -> None:
+    kv.pipeline(["ARINSERT", "a", "x", "y", "z", "last"], ["ARDEL", "a", 1, 3])
+    assert kv("ARLASTITEMS", "a", 9) == ["x", None, "z", None]
+    kv("ARSET", "a", 2**40, "far")
+    assert kv.raw("ARLASTITEMS", "a", 2**40) == b"-ERR range exceeds maximum of 1000000 items\r\n"

@@ -81,7 +81,7 @@ def _newer(data: bytes) -> bytes:
         (_flipped, "RDB CRC error, the checksum of the file is wrong"),
         (_longer, "4 bytes after the end of the file"),
         (_twice, "the key 'a' occurs twice in database 0"),
-        (_newer, "an RDB file of version 99, and only 1 to 15 can be read"),
+        (_newer, "an RDB file of version 99, and only 1 to 17 can be read"),
     ],
 )
 def test_a_damaged_file_is_reported_with_offset_and_reason_and_left_alone(file: Path, damage: Any, reason: str) -> None:

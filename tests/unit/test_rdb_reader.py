@@ -235,7 +235,7 @@ def test_a_key_whose_collection_is_empty_is_passed_over() -> None:
         (b"REDIS", "not an RDB file"),
         (b"*3\r\n$3\r\nSET", "not an RDB file"),
         (b"REDIS00a0\xff", "not an RDB file"),
-        (make_file(b"", 16), "version 16"),
+        (make_file(b"", 18), "version 18"),
         (make_file(b"", 0), "version 0"),
         (make_file(b"", 90, magic=b"VALKEY"), "version 90"),
         (make_file(b"\xf7\x01"), "module"),

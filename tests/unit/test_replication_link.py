@@ -58,8 +58,8 @@ def test_the_greeting_goes_out_in_one_piece() -> None:
         b"*3\r\n$4\r\nAUTH\r\n$3\r\nada\r\n$6\r\nsecret\r\n"
         b"*3\r\n$8\r\nREPLCONF\r\n$14\r\nlistening-port\r\n$4\r\n7000\r\n"
         b"*3\r\n$8\r\nREPLCONF\r\n$10\r\nip-address\r\n$8\r\n10.0.0.1\r\n"
-        b"*9\r\n$8\r\nREPLCONF\r\n$4\r\ncapa\r\n$3\r\neof\r\n$4\r\ncapa\r\n$6\r\npsync2\r\n$4\r\ncapa\r\n$6\r\nrdb-12\r\n"
-        b"$4\r\ncapa\r\n$6\r\nrdb-14\r\n"
+        b"*11\r\n$8\r\nREPLCONF\r\n$4\r\ncapa\r\n$3\r\neof\r\n$4\r\ncapa\r\n$6\r\npsync2\r\n$4\r\ncapa\r\n$6\r\nrdb-12\r\n"
+        b"$4\r\ncapa\r\n$6\r\nrdb-14\r\n$4\r\ncapa\r\n$6\r\nrdb-17\r\n"
         b"*3\r\n$8\r\nREPLCONF\r\n$7\r\nversion\r\n$5\r\n9.2.0\r\n"
     )
     assert sent(made.received(b"+OK\r\n-ERR what?\r\n+OK\r\n-ERR what?\r\n", 0.0)) == b""

@@ -18,7 +18,7 @@ ON_THE_ENDPOINT = {
     "module|list monitor multi pfselftest ping publish pubsub punsubscribe quit readonly readwrite replconf replicaof "
     "reset role script select slaveof time unsubscribe unwatch ft.cursor",
     Way.SUBSCRIBE: "client|tracking psubscribe subscribe",
-    Way.TRANSACTION: "dbsize flushall flushdb keys randomkey swapdb",
+    Way.TRANSACTION: "bless|scan dbsize flushall flushdb keys randomkey swapdb",
     Way.SCAN: "scan",
     Way.WAIT: "wait waitaof",
     Way.KILL: "function|kill script|kill",

@@ -12,6 +12,8 @@ from typing import Any, Final, TypeVar
 
 import click
 
+from shardkv.errors import ReplyError
+from shardkv.keyspace.blessings import bless_request
 from shardkv.keyspace.slots import key_slot
 
 from ..access import Access, tls_context
@@ -256,12 +258,25 @@ async def _migrate(source: Client, target: Client, keys: list[bytes], options: l
     """Migrate keys. Raises Failure if the target then lacks one that has not expired."""
     now = await time_of(target)
     ttls = await source.many([("PTTL", key) for key in keys])
+    blessed = await _blessed_among(source, keys)
     place = target.address
     await source.ask("MIGRATE", place.host, place.port, "", 0, MIGRATE_TIMEOUT_MS, *options, "KEYS", *keys)
+    for reply in await target.many(list(map(bless_request, blessed))) if blessed else ():  # MIGRATE leaves that out.
+        if isinstance(reply, ReplyError) and reply.text != "ERR no such key":
+            raise Failure(f"{place} has taken blessed keys, but answered BLESS with: {reply.text}")
     count = KeyCount()
     for key, ttl in zip(keys, ttls, strict=True):
         await count.expect(target, 0, key, now + ttl if isinstance(ttl, int) and ttl != -1 else None)
     await count.finish()
+
+
+async def _blessed_among(source: Client, keys: list[bytes]) -> list[bytes]:
+    if parse_info(await source.text("INFO", "stats")).get("blessed_keys", "0") == "0":
+        return []
+    replies = await source.many([("BLESS", "GET", key) for key in keys])
+    if error := next((reply for reply in replies if isinstance(reply, ReplyError) and reply.code != "ERR"), None):
+        raise Failure(f"{source.address} answered BLESS with: {error.text}")
+    return [key for key, flags in zip(keys, replies, strict=True) if isinstance(flags, list) and flags]
 
 
 async def _evicted_keys(node: Client) -> int:

@@ -39,11 +39,13 @@ _MADE_OF_OTHERS: Final = frozenset(
     b"BITOP COPY GEORADIUS GEORADIUSBYMEMBER GEOSEARCHSTORE PFMERGE SDIFFSTORE SINTERSTORE SORT SUNIONSTORE ZDIFFSTORE "
     b"ZINTERSTORE ZRANGESTORE ZUNIONSTORE EVAL EVALSHA FCALL".split()
 )
+#: Commands that only a primary may send.
+_NOT_FOR_CLIENTS: Final = (b"BITCONVERT", b"BITROAROP")
 _TREATMENTS: Final = {
     **dict.fromkeys((b"FUNCTION", *DEFINITION_COMMANDS), Treatment.EVERYWHERE),
     **dict.fromkeys((b"FLUSHALL", b"FLUSHDB", b"SFLUSH", b"TRIMSLOTS", b"CLUSTER"), Treatment.EMPTIES),
     b"SWAPDB": Treatment.TOO_MUCH,
-} | dict.fromkeys(_MADE_OF_OTHERS, Treatment.READ_ANEW)
+} | dict.fromkeys((*_MADE_OF_OTHERS, *_NOT_FOR_CLIENTS), Treatment.READ_ANEW)
 #: Commands that change no data.
 _NO_CHANGE: Final = frozenset((b"PING", b"REPLCONF", b"PUBLISH", b"SPUBLISH", b"SCRIPT"))
 

@@ -53,6 +53,13 @@ class Primary:
         """Its replies."""
         return await self._sound(await self.call(*steps))
 
+    async def ask_ignoring(self, error: str, steps: Sequence[Step]) -> list[Reply]:
+        """Its replies, with None in the place of this error."""
+        answer = await self.call(*steps)
+        if isinstance(answer, list):
+            answer = [None if error_in([reply]) == error else reply for reply in answer]
+        return await self._sound(answer)
+
     async def call(self, *steps: Step) -> Answer:
         """Its replies, even if they are errors."""
         server = await self._found()

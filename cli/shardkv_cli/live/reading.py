@@ -20,6 +20,7 @@ from shardkv.values.hashes import HashValue
 from shardkv.values.lists import ListValue
 from shardkv.values.sets import SetValue
 from shardkv.values.streams.value import StreamValue
+from shardkv.values.timed_sets import TimedSet
 from shardkv.values.zsets import ZSetValue
 
 from ..client import Reply
@@ -95,7 +96,8 @@ def _content_at(time: float, value: Value | None) -> object:
         case ListValue():
             content = list(held)
         case SetValue():
-            content = set(held)
+            ends = held.expiries() if isinstance(held, TimedSet) else {}
+            content = {(member, ends.get(member)) for member in held if ends.get(member, inf) > time}
         case ZSetValue():
             content = dict(held.items())
         case StreamValue():

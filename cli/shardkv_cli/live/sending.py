@@ -14,8 +14,8 @@ from .servers import Answer, RequestBatch, error_in
 
 #: Commands that can extend a TTL. The key may have expired on the target before they arrive.
 _PROLONG: Final = frozenset((b"EXPIRE", b"PEXPIRE", b"EXPIREAT", b"PEXPIREAT", b"PERSIST"))
-#: The same for fields of a hash; the reply shows whether a field was missing.
-_PROLONG_FIELDS: Final = frozenset((b"HEXPIRE", b"HPEXPIRE", b"HEXPIREAT", b"HPEXPIREAT", b"HPERSIST"))
+#: The same for hash fields and set members; the reply shows whether one was missing.
+_PROLONG_FIELDS: Final = frozenset(prefix + name for prefix in (b"H", b"S") for name in _PROLONG)
 _NO_FIELD: Final = -2
 #: The options before XADD's ID, each with its number of words.
 _XADD_OPTIONS: Final = {

@@ -13,6 +13,7 @@ from shardkv.keyspace.slots import key_slot
 from ..access import Access
 from ..exits import Failure
 from ..module_data import requests_for
+from .blessings import BlessingCopier
 from .changes import Change, Cutter, Name, Place, Treatment, UnsupportedChange, deleted_by, shown, written_by
 from .compaction_rules import refuse_losing_rules
 from .doubts import Doubts
@@ -71,6 +72,7 @@ class ShardImporter:
         self._changes: deque[Change] = deque()
         self._under_way: list[Change] = []  #: sent to the target but not confirmed
         self._later: list[Change] = []  #: changes for all nodes, applied after the restore
+        self._blessings = BlessingCopier()
         self._doubts = Doubts()
         self._watched: dict[Name, int] = {}  #: keys that are being read, with the end of their latest change
         self._resumes = place is not None  #: what came up to now may have been applied by an earlier run
@@ -354,7 +356,9 @@ class ShardImporter:
         """Copy some of the keys in doubt from the source, and compare them. Raises Failure if one still differs."""
         values = await self._read(self._doubts.first(self._at_once))
         await refuse_losing_rules(values, self._primary, self.target)
-        for name, there in (await self._target.write(values)).items():
+        written = await self._target.write(values)
+        await self._blessings.copy(written, self._primary, self._target)
+        for name, there in written.items():
             if not equal_at(time() * 1000 + SOON, values[name], there):
                 await self._target.confirm()  # it names eviction, if that is the cause
                 raise Failure(
@@ -421,6 +425,7 @@ class ShardImporter:
         """Compare source and target at the same stream position. Raises SourceChanged."""
         values = await self._read(names)
         found = await self._target.read([name for name in values if name not in self._doubts])
+        await self._blessings.copy(found, self._primary, self._target)
         now = time() * 1000
         for name, there in found.items():
             value = values[name]

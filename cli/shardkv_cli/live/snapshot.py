@@ -50,7 +50,8 @@ class Restores:
                 if reader.importing:
                     raise Failure("the source is importing slots: run the import again when resharding has finished")
                 if isinstance(event, tuple):
-                    yield (database, event[0]), restore_request(event, packing, b"REPLACE")
+                    # A slice has no blessing, which Redis would not take in a payload. See ``blessings``.
+                    yield (database, event[0]), restore_request(event[:5], packing, b"REPLACE")
                 elif isinstance(event, Select):
                     database = event.index
                 elif isinstance(event, Library):

@@ -91,7 +91,8 @@ def arscan(ctx: Context, words: list[bytes]) -> list[Any]:
 
 @array_command("ARLASTITEMS", KEY, integer("count"), maybe(flag("REV")), flags=Flags.READONLY, complexity=_RETURNED)
 def arlastitems(ctx: Context, words: list[bytes]) -> list[bytes | None]:
-    """Returns the elements before an array's cursor: those inserted last. With REV the newest comes first."""
+    """Returns the elements before an array's cursor: those inserted last, with nulls for gaps. With REV the newest
+    comes first."""
     count = parse_int_or(words[2], "ERR invalid COUNT")
     if count <= 0:
         return []
@@ -100,7 +101,10 @@ def arlastitems(ctx: Context, words: list[bytes]) -> list[bytes | None]:
     if len(words) == 4 and words[3].upper() != b"REV":
         raise SyntaxFault
     held = read_array(ctx, words[1])
-    found = held.latest(min(count, held.count), held.cursor)
+    count = min(count, max(held.length, held.cursor))
+    if count > max(held.count, _MAX_RANGE):
+        raise ReplyError(f"ERR range exceeds maximum of {_MAX_RANGE} items")
+    found = held.latest(count, held.cursor)
     return found[::-1] if len(words) == 4 else found
 
 

@@ -1,4 +1,4 @@
-"""Deletes expired hash fields: lazily on access, and actively in bounded steps.
+"""Deletes expired hash fields, and set members in the same way: lazily on access, and actively in bounded steps.
 
 A command deletes the expired fields among those it accesses, or all of them if it reads the whole hash. The deletion is
 propagated as HDEL before the command's own effects. Constant-time commands delete at most one batch and skip the rest.
@@ -7,17 +7,23 @@ propagated as HDEL before the command's own effects. Constant-time commands dele
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from ...state.context import Context
 from ...state.keys.expiration import HDEL_FIELDS
 from ...values.hashes import HashValue
+from ...values.packs import Collection
+from ...values.timed import TimedCollection
 
 if TYPE_CHECKING:
     from ...keyspace.database import Database
 
 #: INFO checks at most this many hashes. Above that it reports the registered count, which may include deleted ones.
 _COUNTED: Final = 1000
+#: Random draws per requested field before falling back to deleting all expired fields.
+_DRAWS: Final = 16
+
+T = TypeVar("T", bound=TimedCollection)
 
 
 def read_hash(ctx: Context, name: bytes, fields: Sequence[bytes] | None = None) -> HashValue | None:
@@ -44,8 +50,11 @@ def peek_hash(ctx: Context, name: bytes) -> HashValue | None:
     ``is_due``). Raises WrongType.
     """
     held = ctx.read(name, HashValue)
-    if held is None or not held.timed:
-        return held
+    return held if held is None or not held.timed else with_few_expired(ctx, name, held)
+
+
+def with_few_expired(ctx: Context, name: bytes, held: T) -> T | None:
+    """The hash or set after at most one batch of expired fields is deleted; None if no field is left."""
     if len(held) <= HDEL_FIELDS:
         return without_expired(ctx, name, held, None)
     now = ctx.db.now
@@ -55,13 +64,13 @@ def peek_hash(ctx: Context, name: bytes) -> HashValue | None:
     return held if len(held) else None
 
 
-def is_due(ctx: Context, held: HashValue, field: bytes | None = None) -> bool:
+def is_due(ctx: Context, held: TimedCollection, field: bytes | None = None) -> bool:
     """Whether the given field, or any field, has expired."""
     at = held.next_expiry if field is None else held.expiry(field)
     return at is not None and at < ctx.db.now
 
 
-def without_expired(ctx: Context, name: bytes, held: HashValue, fields: Sequence[bytes] | None) -> HashValue | None:
+def without_expired(ctx: Context, name: bytes, held: T, fields: Sequence[bytes] | None) -> T | None:
     """The hash without the expired ones among ``fields`` (None: all); None if no field is left."""
     now = ctx.db.now
     first = held.next_expiry
@@ -85,16 +94,39 @@ def without_expired(ctx: Context, name: bytes, held: HashValue, fields: Sequence
     return held if len(held) else None
 
 
+def draw_unexpired(ctx: Context, name: bytes, held: TimedCollection, count: int, *, different: bool) -> list[bytes]:
+    """Sample a large hash or set that has expired fields, redrawing those a limited number of times."""
+    rng = ctx.rng
+    wanted = min(count, len(held)) if different else count
+    if not different or wanted * _DRAWS < len(held):
+        found: list[bytes] = []
+        seen: set[bytes] = set()
+        for _ in range(wanted * _DRAWS):
+            field = held.pick(rng)
+            if is_due(ctx, held, field) or (different and field in seen):
+                continue
+            seen.add(field)
+            found.append(field)
+            if len(found) == wanted:
+                return found
+    whole = without_expired(ctx, name, held, None)
+    if whole is None:
+        return []
+    if not different:
+        return [whole.pick(rng) for _ in range(count)]
+    return whole.sample(rng, min(count, len(whole)))
+
+
 def hashes_that_expire(db: Database) -> int:
-    """How many hashes have fields that expire."""
+    """How many hashes and sets have fields or members that expire."""
     if len(db.hash_times) > _COUNTED:
         return len(db.hash_times)
     held = (db.view(name) for name, _ in db.hash_times.items() if not db.hides(name))
-    return sum(type(value) is HashValue and value.next_expiry is not None for value in held)
+    return sum(isinstance(value, TimedCollection) and value.next_expiry is not None for value in held)
 
 
-def forget_if_empty(ctx: Context, name: bytes, held: HashValue) -> None:
-    """Delete the key if the hash has no fields left."""
+def forget_if_empty(ctx: Context, name: bytes, held: Collection) -> None:
+    """Delete the key if its hash or set is empty."""
     if not len(held):
         ctx.db.remove(name)
         ctx.touch(name, "del", 0)

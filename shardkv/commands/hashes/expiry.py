@@ -1,6 +1,7 @@
 """Commands that set, remove and query the expiration of hash fields.
 
-They are replicated with absolute times: HPEXPIREAT, or HDEL if the time is already past.
+They are replicated with absolute times: HPEXPIREAT, or HDEL if the time is already past. The commands for set
+members share the functions that take a ``Wording`` or a ``TimedCollection``.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from ...resp.numbers import parse_int
 from ...state.context import Context
 from ...state.keys.expiration import note_expiry
 from ...values.hashes import HashValue
+from ...values.timed import TimedCollection, Wording
 from .expired_fields import find_hash, forget_if_empty, touch_fields, without_expired
 from .field_options import read_fields
 
@@ -39,9 +41,6 @@ _READS: Final = Flags.READONLY | Flags.FAST
 _MOVING: Final = ("nondeterministic_output",)
 _N: Final = "O(N) for N fields"
 
-_NOT_POSITIVE: Final = "ERR Number of fields must be a positive integer"
-_EXPIRE_NOT_POSITIVE: Final = "ERR Parameter `numFields` should be greater than 0"
-
 
 def field_time(ctx: Context, word: bytes, *, seconds: bool, relative: bool) -> int:
     """Parse an expiration argument into Unix milliseconds. Raises ReplyError."""
@@ -56,19 +55,19 @@ def field_time(ctx: Context, word: bytes, *, seconds: bool, relative: bool) -> i
     return base + number
 
 
-def field_names(words: list[bytes], at: int) -> list[bytes]:
+def field_names(words: list[bytes], at: int, wording: Wording = HashValue.wording) -> list[bytes]:
     """The names in ``FIELDS numfields field [field ...]``, from ``at`` to the end of the request. Raises ReplyError."""
-    if at >= len(words) or words[at].upper() != b"FIELDS":
-        raise ReplyError("ERR Mandatory argument FIELDS is missing or not at the right position")
+    if at >= len(words) or words[at].upper() != wording.keyword:
+        raise ReplyError(f"ERR Mandatory argument {wording.noun.upper()} is missing or not at the right position")
     try:
         count = parse_int(words[at + 1]) if at + 1 < len(words) else 0
     except ReplyError:
         count = 0
     if count < 1:
-        raise ReplyError(_NOT_POSITIVE)
+        raise ReplyError(f"ERR Number of {wording.noun} must be a positive integer")
     names = words[at + 2 :]
     if count != len(names):
-        raise ReplyError("ERR The `numfields` parameter must match the number of arguments")
+        raise ReplyError(f"ERR The `num{wording.noun}` parameter must match the number of arguments")
     return names
 
 
@@ -148,29 +147,36 @@ def _expire(ctx: Context, words: list[bytes], *, seconds: bool, relative: bool) 
     # Check the type first. Expired fields are deleted only after all arguments are validated.
     ctx.lookup_write(name, HashValue)
     at = field_time(ctx, words[2], seconds=seconds, relative=relative)
+    fields, condition = fields_and_condition(words[3:], HashValue.wording)
+    held = find_hash(ctx, name, fields)
+    if held is None:
+        return [_NO_FIELD] * len(fields)
+    return set_times(ctx, name, held, fields, at, condition)
+
+
+def fields_and_condition(words: list[bytes], wording: Wording) -> tuple[list[bytes], bytes]:
+    """Parse the words after the time of HEXPIRE. The condition may be empty. Raises ReplyError."""
+    noun = wording.noun
     conditions: set[bytes] = set()
 
     def take_condition(token: bytes, rest: Iterator[bytes]) -> bool:
         conditions.add(token)
         return token in _CONDITIONS
 
-    fields = read_fields(words[3:], take_condition, too_short=_no_field, bad_count=_EXPIRE_NOT_POSITIVE)
+    def too_short() -> ReplyError:
+        return ReplyError(f"ERR {noun.upper()} requires at least num{noun} and one {noun[:-1]} argument")
+
+    bad_count = f"ERR Parameter `num{noun.title()}` should be greater than 0"
+    fields = read_fields(words, take_condition, too_short=too_short, bad_count=bad_count, keyword=wording.keyword)
     if len(conditions) > 1:
         raise ReplyError("ERR Multiple condition flags specified")
-    held = find_hash(ctx, name, fields)
-    if held is None:
-        return [_NO_FIELD] * len(fields)
-    return set_times(ctx, name, held, fields, at, *conditions)
-
-
-def _no_field() -> ReplyError:
-    return ReplyError("ERR FIELDS requires at least numfields and one field argument")
+    return fields, b"".join(conditions)
 
 
 def set_times(
     ctx: Context,
     name: bytes,
-    held: HashValue,
+    held: TimedCollection,
     fields: Sequence[bytes],
     at: int,
     condition: bytes = b"",
@@ -198,13 +204,21 @@ def set_times(
             answers.append(_DONE)
     timed = [field for field, answer in zip(fields, answers, strict=True) if answer == _DONE]
     gone = [field for field, answer in zip(fields, answers, strict=True) if answer == _GONE]
+    wording = held.wording
     if timed:
         note_expiry(ctx.db, name, held)
-        touch_fields(ctx, name, "hexpire", timed)
-        ctx.replicate(b"HPEXPIREAT", name, b"%d" % at, b"FIELDS", b"%d" % len(timed), *timed)
+        touch_fields(ctx, name, f"{wording.prefix}expire", timed)
+        ctx.replicate(
+            wording.prefix.upper().encode() + b"PEXPIREAT",
+            name,
+            b"%d" % at,
+            wording.keyword,
+            b"%d" % len(timed),
+            *timed,
+        )
     if gone:
-        touch_fields(ctx, name, "hdel", gone)
-        ctx.replicate(b"HDEL", name, *gone)
+        touch_fields(ctx, name, wording.removal, gone)
+        ctx.replicate(wording.removal.upper().encode(), name, *gone)
         forget_if_empty(ctx, name, held)
     return answers
 

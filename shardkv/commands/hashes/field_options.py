@@ -21,22 +21,23 @@ def read_fields(
     bad_count: str,
     width: int = 1,
     least: int = 2,
+    keyword: bytes = b"FIELDS",
 ) -> list[bytes]:
     """The words of the FIELDS block, ``width`` for each field. Raises ReplyError.
 
     ``take_option(token, rest)`` gets every other word in upper case, and returns whether it is an option.
-    ``too_short`` is the error if fewer than ``least`` words follow FIELDS.
+    ``too_short`` is the error if fewer than ``least`` words follow FIELDS. For sets the ``keyword`` is MEMBERS.
     """
     fields: list[bytes] = []
     rest = iter(words)
     for word in rest:
         token = word.upper()
-        if token != b"FIELDS":
+        if token != keyword:
             if not take_option(token, rest):
                 raise ReplyError(f"ERR unknown argument: {word.decode('utf-8', 'surrogateescape')}")
             continue
         if fields:
-            raise ReplyError("ERR FIELDS keyword specified multiple times")
+            raise ReplyError(f"ERR {keyword.decode()} keyword specified multiple times")
         if length_hint(rest) < least:
             raise too_short()
         count = width * parse_int_or(next(rest), bad_count, 1, _INT_MAX)
@@ -44,5 +45,5 @@ def read_fields(
         if len(fields) < count:
             raise ReplyError("ERR wrong number of arguments")
     if not fields:
-        raise ReplyError("ERR missing FIELDS argument")
+        raise ReplyError(f"ERR missing {keyword.decode()} argument")
     return fields

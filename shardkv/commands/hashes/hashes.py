@@ -18,7 +18,16 @@ from ...values.hashes import HashValue
 from ..keys.element_scan import scan_options, scan_page
 from ..keys.scan import parse_cursor
 from ..server.digest import ZERO, digests, mix, xor
-from .expired_fields import find_hash, forget_if_empty, is_due, peek_hash, read_hash, touch_fields, without_expired
+from .expired_fields import (
+    draw_unexpired,
+    find_hash,
+    forget_if_empty,
+    is_due,
+    peek_hash,
+    read_hash,
+    touch_fields,
+    without_expired,
+)
 
 _ADDS: Final = Flags.WRITE | Flags.DENYOOM | Flags.FAST
 _READS: Final = Flags.READONLY | Flags.FAST
@@ -27,8 +36,6 @@ _READ_KEY: Final = key("key", READ)
 _PAIRS: Final = block("data", value("field"), value("value"), many=True)
 _ANY_ORDER: Final = ("nondeterministic_output_order",)
 _HALF: Final = INT64_MAX // 2
-#: Random draws per requested field before falling back to deleting all expired fields.
-_DRAWS: Final = 16
 
 
 # ---- writing
@@ -309,7 +316,7 @@ def hrandfield(ctx: Context, words: list[bytes]) -> Any:
     if len(words) == 2:
         held = peek_hash(ctx, words[1])
         if held is not None and is_due(ctx, held):
-            drawn = _drawn(ctx, words[1], held, 1, different=True)
+            drawn = draw_unexpired(ctx, words[1], held, 1, different=True)
             return drawn[0] if drawn else None
         return None if held is None else held.pick(ctx.rng)
     count = parse_signed_count(words[2])
@@ -329,7 +336,7 @@ def hrandfield(ctx: Context, words: list[bytes]) -> Any:
     if held is None or not count:
         fields = []
     elif is_due(ctx, held):
-        fields = _drawn(ctx, words[1], held, abs(count), different=count > 0)
+        fields = draw_unexpired(ctx, words[1], held, abs(count), different=count > 0)
     elif count < 0:
         fields = [held.pick(ctx.rng) for _ in range(-count)]
     elif count >= len(held):
@@ -339,29 +346,6 @@ def hrandfield(ctx: Context, words: list[bytes]) -> Any:
     if not with_values or held is None:
         return fields
     return Pairs(list(zip(fields, held.get_many(fields), strict=True)))
-
-
-def _drawn(ctx: Context, name: bytes, held: HashValue, count: int, *, different: bool) -> list[bytes]:
-    """Sample a large hash that has expired fields, redrawing those a limited number of times."""
-    rng = ctx.rng
-    wanted = min(count, len(held)) if different else count
-    if not different or wanted * _DRAWS < len(held):
-        found: list[bytes] = []
-        seen: set[bytes] = set()
-        for _ in range(wanted * _DRAWS):
-            field = held.pick(rng)
-            if is_due(ctx, held, field) or (different and field in seen):
-                continue
-            seen.add(field)
-            found.append(field)
-            if len(found) == wanted:
-                return found
-    whole = read_hash(ctx, name)
-    if whole is None:
-        return []
-    if not different:
-        return [whole.pick(rng) for _ in range(count)]
-    return whole.sample(rng, min(count, len(whole)))
 
 
 @command(

@@ -17,6 +17,7 @@ from ...resp.replies import OK, Simple
 from ...state.context import Context
 from ...state.session import NAME_BYTES, Session
 from ...values.hashes import HashValue
+from ..keys.bless import repeat_blessing
 from .expired_fields import touch_fields
 
 _subcommand: Final = partial(command, group="hash", since="8.10.0")
@@ -97,6 +98,7 @@ def himport_set(ctx: Context, name: bytes, fieldset: bytes, *values: bytes) -> S
     ctx.store(name, HashValue.of(pairs, ctx.config))
     touch_fields(ctx, name, "hset", pairs[::2])
     ctx.replicate(b"HSET", name, *pairs)
+    repeat_blessing(ctx, name)
     return OK
 
 

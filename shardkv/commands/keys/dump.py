@@ -10,17 +10,16 @@ from ...declaration.grammar import flag, integer, key, maybe, value
 from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
+from ...keyspace.blessings import bless_request
 from ...keyspace.extended_values import is_extended
 from ...persist.rdb.faults import PATH_HASH, RdbFault
 from ...persist.rdb.opcodes import MODULE_2, VALKEY_PATH_HASH, VERSION_FIELD_TIMES, VERSION_VALKEY, VERSION_VALKEY_READ
-from ...persist.rdb.payload import dump, load, unsealed
+from ...persist.rdb.payload import dump, load, split_blessing, unsealed
 from ...persist.rdb.versions import version_of
 from ...resp.numbers import INT64_MAX, parse_int
 from ...resp.replies import OK, Simple
 from ...state.context import Context
-from ...state.keys.expiration import note_expiry
-from ...state.upgrades import RELEASED_MODULE, require_current_replicas
-from ...values.hashes import HashValue
+from ...state.upgrades import RELEASED_MODULE, require_current_replicas, require_replicas_for, require_replicas_of_8_12
 
 _GRAMMAR: Final = (
     key("key", KeyUse.OW | KeyUse.UPDATE),
@@ -101,6 +100,10 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
     expires_at = parse_int(ttl)
     if expires_at < 0:
         raise ReplyError("ERR Invalid TTL value, must be >= 0")
+    payload, blesses = split_blessing(payload)
+    if blesses:
+        _check_blessing(ctx, name)
+        words = [*words[:3], payload, *words[4:]]
     opened = unsealed(payload)
     if opened is None:
         raise ReplyError("ERR DUMP payload version or checksum are wrong")
@@ -113,6 +116,7 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
 
     if is_extended(held) or (payload[0] == MODULE_2 and held.type_name != RELEASED_MODULE):
         require_current_replicas(ctx, f"this kind of {held.type_name} value")
+    require_replicas_for(ctx, held)
     recent = VERSION_FIELD_TIMES < opened[1] != VERSION_VALKEY and version_of(held) < opened[1]
     if recent:  # replicas and the AOF get the lowest version that holds the value
         words = [*words[:3], dump(held, ctx.config, name, whole=True), *words[4:]]
@@ -121,6 +125,7 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
         if expires_at > INT64_MAX:
             raise ReplyError(f"ERR invalid expire time in '{ctx.command.name}' command")
     old = ctx.db.get(name) if there else None
+    was_blessed = there and name in ctx.db.blessed
     if there:
         ctx.delete(name, None)
     if expires_at and ctx.passed(expires_at):
@@ -133,14 +138,23 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
         ctx.expire_at(name, expires_at)
     if expires_at and not absolute:
         ctx.replicate(words[0], name, b"%d" % expires_at, *words[3:], b"ABSTTL")
-    elif recent:
+    elif recent or blesses:
         ctx.replicate(*words)
-    if type(held) is HashValue:
-        note_expiry(ctx.db, name, held)
+    if blesses or was_blessed:
+        ctx.db.blessed.add(name)
+    if blesses:
+        ctx.replicate(*bless_request(name))
     ctx.db.mark(name, ctx.now // 1000, idle, freq)
     ctx.touch(name, "restore")
     ctx.overwritten(name, old, held)
     return OK
+
+
+def _check_blessing(ctx: Context, name: bytes) -> None:
+    """Raise ReplyError if BLESS SET would be refused."""
+    require_replicas_of_8_12(ctx, "BLESS")
+    if refusal := ctx.clients.access.refuse(ctx.session, ctx.commands.names.table["bless|set"], bless_request(name)):
+        raise ReplyError(refusal.text)
 
 
 def _options(words: list[bytes]) -> tuple[bool, bool, int | None, int | None]:

@@ -17,6 +17,7 @@ from ...resp.replies import OK, Simple
 from ...state.context import Context
 from ...values.stored import copied, type_name
 from ..clients.connection import database_index, has_one_database
+from .bless import repeat_blessing
 from .links import linked_keys, require_linked_keys
 
 if TYPE_CHECKING:
@@ -205,16 +206,20 @@ def _rename(ctx: Context, name: bytes, new: bytes, *, replace: bool) -> bool:
     return True
 
 
-def _detach(database: Database, name: bytes) -> tuple[int | None, int]:
-    """Remove a key, and return its expiry and its LFU counter."""
-    kept = database.expiry(name), database.frequency(name)
+def _detach(database: Database, name: bytes) -> tuple[int | None, int, bool]:
+    """Remove a key, and return its expiry, its LFU counter and whether it was blessed."""
+    kept = database.expiry(name), database.frequency(name), name in database.blessed
     database.remove(name)
     return kept
 
 
-def _settle(ctx: Context, name: bytes, held: Any, expires_at: int | None, frequency: int | None = None) -> None:
+def _settle(
+    ctx: Context, name: bytes, held: Any, expires_at: int | None, frequency: int | None = None, is_blessed: bool = False
+) -> None:
     """Store a moved or copied value under a new key."""
     ctx.create(name, held)
+    if is_blessed:
+        ctx.db.blessed.add(name)
     ctx.db.mark(name, ctx.now // 1000, None, frequency)
     if expires_at is not None:
         ctx.expire_at(name, expires_at)
@@ -307,6 +312,8 @@ def move(ctx: Context, words: list[bytes]) -> int:
         elif options:
             ctx.replicate(*words[:3], db=here)
         _settle(ctx, name, held, *_detach(here, name))
+        if ctx.effects:
+            repeat_blessing(ctx, name)
     ctx.touch(name, "move_from")
     with Elsewhere(ctx, target):
         ctx.touch(name, "move_to", changes=0)

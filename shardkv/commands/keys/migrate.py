@@ -16,7 +16,7 @@ from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...persist.rdb.packing import Packing
-from ...persist.rdb.payload import SHORT_STRING, dump_packed, dump_short_string
+from ...persist.rdb.payload import SHORT_STRING, dump_packed, dump_short_string, with_blessing
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Reply, Simple
 from ...state.context import Context
@@ -164,6 +164,8 @@ def migrate(ctx: Context, words: list[bytes]) -> Reply:
             short = type(held) is bytes and len(held) < SHORT_STRING
             guarded = guarded or (not short and bool(linked_keys(held)))
             payload = dump_short_string(held) if short else dump_packed(held, packing, name, whole=True)
+            if ctx.sharding.cluster is not None and name in db.blessed:
+                payload = with_blessing(payload)
             requests.append((verb, name, ttl, payload, *tail))
     if not keys:
         return Simple("NOKEY")

@@ -19,10 +19,12 @@ from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.sets import SetValue
 from ...values.strings import string_bytes
+from ...values.timed_sets import TimedSet
 from ...values.weights import parse_weights, sort_by_weight
 from ...values.zsets import ZSetValue
 from ..hashes.expired_fields import without_expired
 from ..lists.lists import fill_of
+from .bless import repeat_blessing
 
 Sortable: TypeAlias = ListValue | SetValue | ZSetValue
 
@@ -229,6 +231,8 @@ def _slice(held: ListValue | ZSetValue, start: int, end: int) -> list[bytes]:
 def _sort(ctx: Context, words: list[bytes], *, may_store: bool) -> Any:
     options = _options(ctx, words, may_store=may_store)
     held = ctx.lookup_read(words[1])
+    if type(held) is TimedSet:
+        held = without_expired(ctx, words[1], held, None)
     if held is None:
         held = ListValue()
     elif not isinstance(held, Sortable):
@@ -254,6 +258,7 @@ def _sort(ctx: Context, words: list[bytes], *, may_store: bool) -> Any:
         ctx.replicate(b"DEL", options.target)
         for start in range(0, len(found), _PUSHED_AT_ONCE):
             ctx.replicate(b"RPUSH", options.target, *found[start : start + _PUSHED_AT_ONCE])
+        repeat_blessing(ctx, options.target)
     return len(found)
 
 

@@ -12,6 +12,7 @@ from ...errors import SyntaxFault
 from ...resp.replies import NullArray
 from ...state.context import Context
 from ...values.lists import ListValue
+from ..keys.bless import repeat_blessing
 from ..keys.blocking import deadline_of, now_or_later
 from ..keys.popping import at_least_one
 from .lists import fill_of, taken
@@ -67,6 +68,8 @@ class _Move:
         ctx.replicate(b"LPUSH" if self.to_left else b"RPUSH", self.destination, *elements)
         if self.source == self.destination and (at := ctx.db.expiry(self.source)) is not None:
             ctx.replicate(b"PEXPIREAT", self.source, b"%d" % at)  # the pop may have deleted the key there
+        if self.source == self.destination:
+            repeat_blessing(ctx, self.source)
 
 
 @command(

@@ -90,6 +90,7 @@ def _digest_keys(ctx: Context, question: Question, is_time_up: Callable[[], bool
     values: dict[int | bytes, int] = {}
     too_large: list[bytes] = []
     now, by_key = question.now, question.topic is Topic.KEYS
+    has_blessings = any(database.blessed for database in ctx.keys.databases.opened)
     count, previous, end = 0, -1, question.end
     for position, table, key in _keys_between(ctx, question.start, question.end):
         if count and position != previous and (count >= question.keys_max or is_time_up()):
@@ -110,6 +111,7 @@ def _digest_keys(ctx: Context, question: Question, is_time_up: Callable[[], bool
             log_fault(ctx.world.log, f"The digest of a value of the type {type(value).__name__}", error)
             digest = digest_of(key)
         if digest is not None:
+            digest += key in ctx.database(position >> HASH_BITS + SLOT_BITS).blessed if has_blessings else 0
             subject = key if by_key else position >> HASH_BITS
             values[subject] = values.get(subject, 0) + digest & MASK
     return Answer(question.offset, values, end, count, tuple(too_large))

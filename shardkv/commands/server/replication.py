@@ -14,7 +14,7 @@ from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...replication import comparison
 from ...replication.primary import Phase, Replica
-from ...replication.replica import FOLLOWS, READS, READS_EXTENDED, TAIL_ONLY
+from ...replication.replica import FOLLOWS, READS, READS_8_12, READS_EXTENDED, TAIL_ONLY
 from ...resp.numbers import INT64_MAX, parse_int, parse_int_or
 from ...resp.replies import NO_REPLY, OK, Reply, Simple
 from ...state.context import Context
@@ -267,6 +267,7 @@ def _set_capability(replica: Replica, text: bytes) -> None:
     replica.speaks_psync2 = replica.speaks_psync2 or text.lower() == b"psync2"
     replica.reads_redis = replica.reads_redis or text.lower() == READS
     replica.reads_extended = replica.reads_extended or text.lower() == READS_EXTENDED
+    replica.reads_8_12 = replica.reads_8_12 or text.lower() == READS_8_12
     replica.tail_only = replica.tail_only or text.lower() == TAIL_ONLY
     if text.startswith(FOLLOWS):
         replica.follows = text.removeprefix(FOLLOWS).decode("latin-1")

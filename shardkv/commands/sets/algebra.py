@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import chain, filterfalse
 from typing import Final
 
@@ -12,6 +12,8 @@ from ...declaration.spec import command
 from ...resp.replies import SetReply
 from ...state.context import Context
 from ...values.sets import SetValue
+from ...values.timed_sets import TimedSet
+from .lookup import read_set
 
 _KEYS: Final = key("key", READ, many=True)
 _DESTINATION: Final = key("destination", KeyUse.OW | KeyUse.UPDATE)
@@ -23,7 +25,7 @@ _ALL: Final = "O(N) for N members of all sets"
 
 def _operands(ctx: Context, names: Sequence[bytes]) -> list[SetValue | None]:
     """The sets, with None for missing keys. Raises WrongType."""
-    return [ctx.read(name, SetValue) for name in names]
+    return [read_set(ctx, name) for name in names]
 
 
 # ---- the algebra
@@ -110,6 +112,22 @@ def sdiff(ctx: Context, *names: bytes) -> SetReply:
 # ---- stored
 
 
+def _with_times(
+    ctx: Context, result: SetValue, sources: Sequence[SetValue | None], choose: Callable[[int, int], int]
+) -> SetValue | None:
+    """The result with the expiry times that its members have in the sources; None if it is empty."""
+    times: dict[bytes, int] = {}
+    for source in sources:
+        if type(source) is TimedSet:
+            for member in min(result, source, key=len):
+                if (at := source.expiry(member)) is not None and member in result:
+                    times[member] = choose(at, times.get(member, at))
+    if times:
+        result = TimedSet.replacing(result, ctx.config)
+        result.set_expiries(times)
+    return result or None
+
+
 def _store(ctx: Context, destination: bytes, result: SetValue | None, event: str) -> int:
     """Store a result, or delete the key if the result is empty."""
     if result is None:
@@ -131,19 +149,22 @@ def _store(ctx: Context, destination: bytes, result: SetValue | None, event: str
 )
 def sinterstore(ctx: Context, destination: bytes, *names: bytes) -> int:
     """Stores the intersection of sets under a key and returns its size."""
-    found = intersection(_operands(ctx, names))
-    return _store(ctx, destination, SetValue.compact(found, ctx.config) if found else None, "sinterstore")
+    sets = _operands(ctx, names)
+    found = SetValue.compact(intersection(sets), ctx.config)
+    return _store(ctx, destination, _with_times(ctx, found, sets, min), "sinterstore")
 
 
 @command("SUNIONSTORE", _DESTINATION, _KEYS, flags=_STORES, group="set", since="1.0.0", complexity=_ALL)
 def sunionstore(ctx: Context, destination: bytes, *names: bytes) -> int:
     """Stores the union of sets under a key and returns its size."""
-    members = chain.from_iterable(held for held in _operands(ctx, names) if held is not None)
-    return _store(ctx, destination, SetValue.collected(members, ctx.config) or None, "sunionstore")
+    sets = _operands(ctx, names)
+    found = SetValue.collected(chain.from_iterable(filter(None, sets)), ctx.config)
+    return _store(ctx, destination, _with_times(ctx, found, sets, max), "sunionstore")
 
 
 @command("SDIFFSTORE", _DESTINATION, _KEYS, flags=_STORES, group="set", since="1.0.0", complexity=_ALL)
 def sdiffstore(ctx: Context, destination: bytes, *names: bytes) -> int:
     """Stores the difference of sets under a key and returns its size."""
-    found = difference(_operands(ctx, names))
-    return _store(ctx, destination, SetValue.collected(found, ctx.config) if found else None, "sdiffstore")
+    sets = _operands(ctx, names)
+    found = SetValue.collected(difference(sets), ctx.config)
+    return _store(ctx, destination, _with_times(ctx, found, sets[:1], min), "sdiffstore")

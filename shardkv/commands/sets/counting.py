@@ -15,6 +15,7 @@ from ...state.context import Context
 from ...values import hyperloglog
 from ...values.sets import SetValue
 from .algebra import difference, intersection
+from .lookup import read_set
 
 _KEYS: Final = (integer("numkeys"), key("key", READ, many=True))
 _LIMIT: Final = maybe(integer("limit", token="LIMIT"))
@@ -36,7 +37,7 @@ def _read(ctx: Context, words: list[bytes], *, estimates: bool = False) -> tuple
             limit = parse_int_or(word, "ERR LIMIT can't be negative", 0)
         else:
             raise SyntaxFault
-    return [ctx.read(name, SetValue) for name in words[2 : 2 + count]], limit, approximate
+    return [read_set(ctx, name) for name in words[2 : 2 + count]], limit, approximate
 
 
 @command(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any, Final
 
 from ...declaration.flags import READ, Flags, KeyUse
@@ -13,10 +14,13 @@ from ...resp.replies import NO_REPLY, SetReply
 from ...state.context import Context
 from ...state.random_replies import draw_many, is_many
 from ...values.sets import SetValue
+from ...values.timed_sets import TimedSet
+from ..hashes.expired_fields import draw_unexpired, forget_if_empty, is_due, without_expired
 from ..keys.element_scan import scan_options, scan_page
 from ..keys.popping import count_of
 from ..keys.scan import parse_cursor
 from ..server.digest import digests, xor
+from .lookup import expiry_of, find_set, make_timed, peek_set, read_set
 
 _READS: Final = Flags.READONLY | Flags.FAST
 _READ_KEY: Final = key("key", READ)
@@ -43,7 +47,7 @@ _BATCH: Final = 1024
 )
 def sadd(ctx: Context, name: bytes, *members: bytes) -> int:
     """Adds members to a set and returns how many are new. Creates the key if it does not exist."""
-    held = ctx.lookup_write(name, SetValue)
+    held = find_set(ctx, name, members)
     limits = ctx.config
     if held is None:
         held = SetValue.of(members, limits)
@@ -71,20 +75,14 @@ def sadd(ctx: Context, name: bytes, *members: bytes) -> int:
 )
 def srem(ctx: Context, name: bytes, *members: bytes) -> int:
     """Removes members from a set and returns how many were removed. An empty set is deleted."""
-    held = ctx.lookup_write(name, SetValue)
+    held = find_set(ctx, name, members)
     if held is None:
         return 0
     count = sum(map(held.remove, members))
     if count:
         ctx.touch(name, "srem", count)
-        _forget_if_empty(ctx, name, held)
+        forget_if_empty(ctx, name, held)
     return count
-
-
-def _forget_if_empty(ctx: Context, name: bytes, held: SetValue) -> None:
-    if not len(held):
-        ctx.db.remove(name)
-        ctx.touch(name, "del", 0)
 
 
 @command(
@@ -97,22 +95,28 @@ def _forget_if_empty(ctx: Context, name: bytes, held: SetValue) -> None:
     since="1.0.0",
 )
 def smove(ctx: Context, source: bytes, destination: bytes, member: bytes) -> int:
-    """Moves a member from one set to another."""
+    """Moves a member from one set to another, with its expiry time."""
     if ctx.peek(source) is None:
         return 0  # whatever the destination holds
-    held = ctx.lookup_write(source, SetValue)
-    target = ctx.lookup_write(destination, SetValue)
-    assert held is not None
-    if held is target:
-        return int(member in held)
-    if not held.remove(member):
+    held = find_set(ctx, source, (member,))
+    target = find_set(ctx, destination, (member,))
+    if held is None or member not in held:
         return 0
-    ctx.touch(source, "srem")
-    _forget_if_empty(ctx, source, held)
-    if target is None:
-        ctx.create(destination, SetValue.of((member,), ctx.config))
-    elif not target.add(member, ctx.config):
+    if source == destination:
         return 1
+    at = expiry_of(held, member)
+    held.remove(member)
+    ctx.touch(source, "srem")
+    forget_if_empty(ctx, source, held)
+    if target is None:
+        ctx.create(destination, target := SetValue.of((member,), ctx.config))
+    elif not target.add(member, ctx.config) and expiry_of(target, member) == at:
+        return 1
+    if at is not None:
+        make_timed(ctx, destination, target).expire_at(member, at)
+        ctx.db.note_fields(destination, at)
+    elif type(target) is TimedSet:
+        target.persist(member)
     ctx.touch(destination, "sadd")
     return 1
 
@@ -139,9 +143,11 @@ def spop(ctx: Context, words: list[bytes]) -> Any:
     held = ctx.lookup_write(name, SetValue)
     if held is None:
         return None
+    if type(held) is TimedSet and is_due(ctx, held):
+        return next(iter(_pop_unexpired(ctx, name, held, 1)), None)
     member = held.pop(ctx.rng)
     ctx.touch(name, "spop")
-    _forget_if_empty(ctx, name, held)
+    forget_if_empty(ctx, name, held)
     ctx.replicate(b"SREM", name, member)
     return member
 
@@ -151,6 +157,8 @@ def _pop_many(ctx: Context, name: bytes, word: bytes) -> list[bytes]:
     held = ctx.lookup_write(name, SetValue)
     if held is None or not count:
         return []
+    if type(held) is TimedSet and is_due(ctx, held):
+        return _pop_unexpired(ctx, name, held, count)
     left = len(held) - count
     if left <= 0:
         members = list(held)
@@ -159,16 +167,28 @@ def _pop_many(ctx: Context, name: bytes, word: bytes) -> list[bytes]:
         ctx.touch(name, "del", 0)
         ctx.replicate(b"DEL", name)
         return members
-    if left * _MOVE > count:
+    if left * _MOVE > count or type(held) is TimedSet:
         members = held.sample(ctx.rng, count)
         for member in members:
             held.remove(member)
     else:
         members = _keep_few(ctx, name, held, left)
-    ctx.touch(name, "spop", count)
-    for start in range(0, count, _BATCH):
-        ctx.replicate(b"SREM", name, *members[start : start + _BATCH])
+    _report_popped(ctx, name, members)
     return members
+
+
+def _pop_unexpired(ctx: Context, name: bytes, held: TimedSet, count: int) -> list[bytes]:
+    members = list(filter(held.remove, draw_unexpired(ctx, name, held, count, different=True)))
+    if members:
+        _report_popped(ctx, name, members)
+        forget_if_empty(ctx, name, held)
+    return members
+
+
+def _report_popped(ctx: Context, name: bytes, members: list[bytes]) -> None:
+    ctx.touch(name, "spop", len(members))
+    for start in range(0, len(members), _BATCH):
+        ctx.replicate(b"SREM", name, *members[start : start + _BATCH])
 
 
 def _keep_few(ctx: Context, name: bytes, held: SetValue, left: int) -> list[bytes]:
@@ -186,14 +206,14 @@ def _keep_few(ctx: Context, name: bytes, held: SetValue, left: int) -> list[byte
 @command("SCARD", key("key", KeyUse.RO), flags=_READS, group="set", since="1.0.0")
 def scard(ctx: Context, name: bytes) -> int:
     """Returns the number of members in a set (its cardinality)."""
-    held = ctx.read(name, SetValue)
+    held = peek_set(ctx, name)
     return 0 if held is None else len(held)
 
 
 @command("SISMEMBER", key("key", KeyUse.RO), value("member"), flags=_READS, group="set", since="1.0.0")
 def sismember(ctx: Context, name: bytes, member: bytes) -> int:
     """Returns whether an element is a member of a set."""
-    held = ctx.read(name, SetValue)
+    held = read_set(ctx, name, (member,))
     return int(held is not None and member in held)
 
 
@@ -208,7 +228,7 @@ def sismember(ctx: Context, name: bytes, member: bytes) -> int:
 )
 def smismember(ctx: Context, name: bytes, *members: bytes) -> list[int]:
     """Returns for several elements whether they are members of a set."""
-    held = ctx.read(name, SetValue)
+    held = read_set(ctx, name, members)
     if held is None:
         return [0] * len(members)
     return [int(member in held) for member in members]
@@ -225,7 +245,7 @@ def smismember(ctx: Context, name: bytes, *members: bytes) -> list[int]:
 )
 def smembers(ctx: Context, name: bytes) -> SetReply:
     """Returns all members of a set."""
-    held = ctx.read(name, SetValue)
+    held = read_set(ctx, name)
     return SetReply([] if held is None else list(held))
 
 
@@ -245,12 +265,18 @@ def srandmember(ctx: Context, words: list[bytes]) -> Any:
     """Returns distinct random members of a set. A negative count allows repeats and returns exactly that many."""
     rng = ctx.rng
     if len(words) == 2:
-        held = ctx.read(words[1], SetValue)
+        held = peek_set(ctx, words[1])
+        if type(held) is TimedSet and is_due(ctx, held):
+            return next(iter(draw_unexpired(ctx, words[1], held, 1, different=True)), None)
         return None if held is None else held.pick(rng)
     if len(words) > 3:
         raise SyntaxFault
     count = parse_signed_count(words[2])
-    held = ctx.read(words[1], SetValue)
+    held = peek_set(ctx, words[1])
+    if count and type(held) is TimedSet and is_due(ctx, held):
+        if abs(count) < len(held):
+            return draw_unexpired(ctx, words[1], held, abs(count), different=count > 0)
+        held = without_expired(ctx, words[1], held, None)
     if held is None or not count:
         return []
     if is_many(-count, len(held)):
@@ -278,16 +304,23 @@ def srandmember(ctx: Context, words: list[bytes]) -> Any:
 def sscan(ctx: Context, words: list[bytes]) -> list[Any]:
     """Iterates over the members of a set with a cursor."""
     cursor = parse_cursor(words[2])
-    held = ctx.read(words[1], SetValue)
+    held = peek_set(ctx, words[1])
     if held is None:
         return [b"0", []]
     options = scan_options(words)
     matches = options.matches
-    return scan_page(held.scan, cursor, options.count, lambda found: filter(matches, found) if matches else found)
+
+    def select(found: Iterable[bytes]) -> Iterable[bytes]:
+        if type(held) is TimedSet and is_due(ctx, held):
+            found = [member for member in found if not is_due(ctx, held, member)]
+        return filter(matches, found) if matches else found
+
+    return scan_page(held.scan, cursor, options.count, select)
 
 
 @digests(SetValue, 2)
+@digests(TimedSet, 2)
 def _digest(digest: bytes, held: SetValue) -> bytes:
     for member in held:
-        digest = xor(digest, member)
+        digest = xor(digest, member if expiry_of(held, member) is None else member + b"!!sexpire!!")
     return digest

@@ -11,7 +11,9 @@ from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int
 from ...state.context import Context
+from ...values.bitmaps import BitmapValue
 from ...values.bits import Overflow, as_unsigned, fitted, get_field, saturating, set_field
+from .bitmap_type import Bits, writable_bitmap
 from .bitmaps import bit_offset, readable_bits, writable_bits
 
 _GET: Final = block("get-block", value("encoding"), integer("offset"), token="GET")
@@ -92,11 +94,11 @@ def bitfield(ctx: Context, words: list[bytes]) -> list[int | None]:
     if last is None:
         return _read(ctx, words[1], steps)
     name = words[1]
-    data, longer = writable_bits(ctx, name, last)
+    data, longer = writable_bitmap(ctx, name, last) or writable_bits(ctx, name, last)
     changes = 0
     replies: list[int | None] = []
     for step in steps:
-        before = get_field(data, step.offset, step.width, signed=step.signed)
+        before = _get(data, step)
         if step.verb == b"GET":
             replies.append(before)
             continue
@@ -104,14 +106,23 @@ def bitfield(ctx: Context, words: list[bytes]) -> list[int | None]:
         if after is None:
             replies.append(None)
             continue
-        set_field(data, step.offset, step.width, after)
+        if isinstance(data, BitmapValue):
+            data.set_field(step.offset, step.width, after)
+        else:
+            set_field(data, step.offset, step.width, after)
         replies.append(before if step.verb == b"SET" else after)
         if longer or after != before:
             changes += 1
     # A string that grew has changed even if every operation failed: replicas must have it too.
     if changes or longer:
-        ctx.touch(name, "setbit", max(1, changes))
+        ctx.touch(name, "bitmap:setbit" if isinstance(data, BitmapValue) else "setbit", max(1, changes))
     return replies
+
+
+def _get(bits: Bits, step: _Step) -> int:
+    if isinstance(bits, BitmapValue):
+        return bits.get_field(step.offset, step.width, signed=step.signed)
+    return get_field(bits, step.offset, step.width, signed=step.signed)
 
 
 def _after(step: _Step, before: int) -> int | None:
@@ -127,7 +138,7 @@ def _after(step: _Step, before: int) -> int | None:
 
 def _read(ctx: Context, name: bytes, steps: list[_Step]) -> list[int | None]:
     text = readable_bits(ctx, name)
-    return [get_field(text, step.offset, step.width, signed=step.signed) for step in steps]
+    return [_get(text, step) for step in steps]
 
 
 @command(

@@ -14,6 +14,7 @@ from ...resp.numbers import parse_int
 from ...resp.replies import Pairs
 from ...state.context import Context
 from ...values.sets import SetValue
+from ...values.timed_sets import TimedSet
 from ...values.zsets import ZSetValue
 from .bounds import weight_of
 from .ranges import store_scores
@@ -100,6 +101,8 @@ def _read(ctx: Context, words: list[bytes], at: int, *, weights: bool, scores: b
         held = ctx.lookup_read(name)
         if held is not None and not isinstance(held, (ZSetValue, SetValue)):
             raise WrongType
+        if type(held) is TimedSet and held.next_expiry is not None and not ctx.applying_stream:
+            raise ReplyError(f"ERR '{ctx.command.name}' does not take a set whose members have expiration times")
         sources.append(Source(held))
     request = Request(sources)
     place, end = at + 1 + count, len(words)

@@ -177,6 +177,13 @@ class Encodings(Table, title="encodings"):
     zset_max_listpack_value = Option(
         SIZE, 64, "Maximum length of a member in a listpack sorted set.", aliases=("zset-max-ziplist-value",)
     )
+    bitmap_default_roaring = Option(
+        Flag(),
+        False,
+        "Whether SETBIT, BITFIELD and BITOP store the compressed type bitmap, and convert the strings that they write "
+        "to. Commands for strings, such as GET, refuse that type.",
+        scope=EQUAL,
+    )
     hll_sparse_max_bytes = Option(SIZE, 3000, "Maximum size of a sparse HyperLogLog.")
     stream_node_max_bytes = Option(SIZE, 4096, "Maximum bytes per stream node. 0: no limit.")
     stream_node_max_entries = Option(COUNT, 100, "Maximum entries per stream node. 0: no limit.")

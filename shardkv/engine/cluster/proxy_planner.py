@@ -28,7 +28,9 @@ from ...resp.encoder import NULL2, NULL3, NULL_ARRAY2
 from ...state.context import Context
 from ...state.modules.shards import write_to_shards
 from ...state.session import Session
+from ...state.sharding.timeouts import timeout_of
 from ...state.sharding.ways import Way
+from .blessed_scan import scan_blessed
 
 if TYPE_CHECKING:
     from ...cluster.nodes import NodeId
@@ -77,7 +79,7 @@ class Planner:
             return plans.script(words, slot)
         repeatable = bool(command.flags & Flags.READONLY)
         if command.flags & Flags.BLOCKING:
-            timeout = Timeout(name, words, self._ctx.time.stopwatch)
+            timeout = timeout_of(name, words, self._ctx.time.stopwatch)
             if timeout.waits and name == "xread":
                 return self._read_streams(session, command, words, slot)
             if timeout.waits:
@@ -121,6 +123,8 @@ class Planner:
                 kind=None if kind is None else kind.encode("latin-1"),
                 nothing=kind is not None and not self._ctx.modules.has_type(kind),
             )
+        if name == "bless|scan":
+            return scan_blessed(words, views)
         if name == "dbsize":
             return plans.count_all(words, views)
         if name == "keys":
@@ -148,7 +152,7 @@ class Planner:
     def move(self, session: Session, command: Command, words: list[bytes]) -> Plan | None:
         """The plan for a move of one element across slots, if a shard runs a version before 0.4.0."""
         name = command.name
-        if command.reach is not Reach.MOVE or name.endswith("movem") or not self._ctx.config.cluster_proxy_cross_slot:
+        if name not in ("lmove", "blmove", "rpoplpush", "brpoplpush") or not self._ctx.config.cluster_proxy_cross_slot:
             return None
         ends = [word.upper() for word in words[3:5]] if "lmove" in name else [b"RIGHT", b"LEFT"]
         if not {*ends} <= {b"LEFT", b"RIGHT"}:

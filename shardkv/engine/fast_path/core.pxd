@@ -75,6 +75,7 @@ cdef class FastPath(Keyspace):
     cdef Py_ssize_t tracked_most  #: The value of ``tracking-table-max-keys``.
     # These options limit the compact encodings.
     cdef long hash_most, hash_longest, intset_most, set_most, set_longest, zset_most, zset_longest
+    cdef bint makes_bitmaps  #: ``bitmap-default-roaring``, under which Python serves the writes of bits.
     cdef long list_fill, node_size_most, node_count_most, sparse_most
     cdef object host, stopwatch, context, look_up, readiness, databases, stats, observer, messages, waiting, watches
     cdef dict woken  #: Where the host collects the sessions that ``World.wake`` is called for; None if unknown.

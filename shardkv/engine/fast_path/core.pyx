@@ -310,6 +310,7 @@ cdef class FastPath(Keyspace):
         self.hash_longest = min(config.hash_max_listpack_value, LONGEST_MAX)
         self.list_fill = config.list_max_listpack_size
         self.node_size_most, self.node_count_most = node_limits(self.list_fill)
+        self.makes_bitmaps = config.bitmap_default_roaring
         self.sparse_most = config.hll_sparse_max_bytes
         self.intset_most = min(config.set_max_intset_entries, INTSET_MAX)
         self.set_most = min(config.set_max_listpack_entries, ROWS_MAX)

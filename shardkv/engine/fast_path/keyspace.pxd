@@ -60,6 +60,7 @@ cdef class Keyspace(Output):
     cdef int embed(self, Request *request, int kind, const void *value, Py_ssize_t size, long long at) except -1
     cdef int count_expiring(self, Request *request, int change) except -1
     cdef int count_new_key(self, Request *request) except -1
+    cdef bint is_blessed(self, Request *request) except -1
     cdef int remove(self, Request *request) except -1
     cdef int record_write(self, Request *request, long changes) except -1
     cdef int feed_key(self, Request *request) except -1

@@ -15,18 +15,20 @@ from ...keyspace.table.compact cimport (
 from ...values.pack_format cimport AS_TIMED_HASH
 from .borrowed cimport PyBytes_CheckExact, Py_None
 
+from ...keyspace.blessings import Blessings
 from ...keyspace.database import Database
 from ...keyspace.key_usage import Recency
 from ...keyspace.lazy_free import SMALL
 from ...keyspace.slot_tables import NO_SLOTS
 from ...keyspace.table.compact_pure import STAMP_MAX
 from ...values.fields cimport (
-    ArrayField, BytearrayField, IntField, ListField, ObjectField, array_field, borrow_array, borrow_bytearray,
-    borrow_int, borrow_list, bytearray_field, field_add, field_bytearray_data, field_get, field_int, field_list,
-    field_list_size, field_set_int, int_field, list_field, object_field,
+    ArrayField, BytearrayField, DictField, IntField, ListField, ObjectField, array_field, borrow_array,
+    borrow_bytearray, borrow_int, borrow_list, bytearray_field, dict_field, field_add, field_bytearray_data, field_dict,
+    field_dict_size, field_get, field_int, field_list, field_list_size, field_set_int, int_field, list_field,
+    object_field,
 )
-from ...values.hashes import HashValue
 from ...values.packs import Collection
+from ...values.timed import TimedCollection
 
 VALUES = list_field(Database, b"values", b"list[KeyTable]")
 DIRTY = int_field(Database, b"dirty", b"int")
@@ -44,6 +46,8 @@ cdef ArrayField PLACE = array_field(Database, b"place", b"array[int]")
 cdef ListField LIVE = list_field(Database, b"live", b"list[int]")
 cdef BytearrayField OCCUPIED = bytearray_field(Database, b"occupied", b"bytearray")
 
+cdef ObjectField BLESSED = object_field(Database, b"blessed", b"Blessings")
+cdef DictField BY_SLOT = dict_field(Blessings, b"by_slot", b"dict[int, set[bytes]]")
 cdef PyObject *UNALLOCATED = <PyObject *>NO_SLOTS
 cdef Py_ssize_t SMALL_COLLECTION = SMALL
 
@@ -51,12 +55,12 @@ cdef Py_ssize_t SMALL_COLLECTION = SMALL
 cdef bint is_simply_freed(Entry *entry) except -1:
     """Whether ``Database.discard`` would do no more than delete the entry: it is in no schedule, and not large."""
     if entry.kind != AS_OBJECT:
-        return entry.kind != AS_TIMED_HASH
+        return entry.kind < AS_TIMED_HASH
     value = <object>object_of(entry)
     return (
         isinstance(value, Collection)
         and len(value) <= SMALL_COLLECTION
-        and not (type(value) is HashValue and value.timed)
+        and not (isinstance(value, TimedCollection) and value.timed)
     )
 
 
@@ -255,11 +259,18 @@ cdef class Keyspace(Output):
             field_bytearray_data(self.db, OCCUPIED)[request.slot] = 1
         return 0
 
+    cdef bint is_blessed(self, Request *request) except -1:
+        """Whether a key is protected from eviction."""
+        cdef PyObject *blessed = field_get(self.db, BLESSED)
+        if not field_dict_size(blessed, BY_SLOT):
+            return False
+        return <object>request.key in field_dict(blessed, BY_SLOT).get(request.slot, ())
+
     cdef int remove(self, Request *request) except -1:
         """Delete a key that exists."""
         cdef Entry *entry = current_entry(request)
         request.entry = NULL
-        if entry == NULL or not is_simply_freed(entry):
+        if entry == NULL or not is_simply_freed(entry) or self.is_blessed(request):
             (<object>self.db).discard(<object>request.key)
             return 0
         self.count_expiring(request, -<int>entry.expires)

@@ -26,7 +26,7 @@ from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.order cimport Order
 from ...values.owned_block cimport OwnedBlock
-from ...values.pack_format cimport AS_LIST, AS_ZSET, small_size
+from ...values.pack_format cimport AS_LIST, AS_TIMED_SET, AS_ZSET, small_size
 from ...values.pack_kernels cimport CompactEncoding, copy_of, start_of
 from ...values.packs import OBJECT_BYTES, Collection
 from ...values.pages cimport (
@@ -34,6 +34,7 @@ from ...values.pages cimport (
 )
 from ...values.quicklist import Quicklist
 from ...values.sets import SetValue
+from ...values.timed_sets import TimedSet
 from ...values.zsets import ZSetValue
 from ..hash_slots cimport crc32
 from .compact_pure import DUE_MAX, LARGE_SLOT, STAMP_MAX
@@ -53,6 +54,7 @@ cdef extern from *:
 cdef Py_ssize_t LARGE = LARGE_SLOT, MOST_DUE = DUE_MAX
 cdef uint64_t next_seed = 0
 cdef object COLLECTION = Collection, HASH = HashValue, LIST = ListValue, SET = SetValue, ZSET = ZSetValue
+cdef object TIMED_SET = TimedSet
 cdef object QUICKLIST = Quicklist
 
 cdef enum:

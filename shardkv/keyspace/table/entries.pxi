@@ -168,7 +168,8 @@ cdef object view_value(Entry *entry):
 
 
 cdef object collection_of(int kind, const uint8_t *start):
-    value = PyType_GenericAlloc(HASH if kind > AS_ZSET else ZSET if kind == AS_ZSET else LIST if kind == AS_LIST else SET, 0)
+    family = HASH if kind > AS_ZSET else ZSET if kind == AS_ZSET else LIST if kind == AS_LIST else SET
+    value = PyType_GenericAlloc(TIMED_SET if kind == AS_TIMED_SET else family, 0)
     value._data = compact = copy_of(kind, start)
     if kind == AS_ZSET:
         value._order = compact

@@ -9,8 +9,10 @@ from heapq import merge
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from ...keyspace.blessings import bless_request
 from ...resp.numbers import format_double
 from ...values.arrays import ArrayValue
+from ...values.bitmaps import BitmapValue
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.sets import SetValue
@@ -19,6 +21,7 @@ from ...values.streams.groups import Group
 from ...values.streams.ids import format_id
 from ...values.streams.producers import Producers
 from ...values.strings import string_bytes
+from ...values.timed_sets import TimedSet
 from ...values.zsets import ZSetValue
 from ..rdb.packing import Packing
 from ..rdb.payload import dump_packed
@@ -58,6 +61,16 @@ def _list(key: bytes, value: ListValue) -> Commands:
 def _set(key: bytes, value: SetValue) -> Commands:
     for members in _batches(value):
         yield [b"SADD", key, *members]
+
+
+def _timed_set(key: bytes, value: TimedSet) -> Commands:
+    yield from _set(key, value)
+    for member, at in value.expiries().items():
+        yield [b"SPEXPIREAT", key, b"%d" % at, b"MEMBERS", b"1", member]
+
+
+def _bitmap(key: bytes, value: BitmapValue) -> Commands:
+    yield restore_command(key, value)
 
 
 def _zset(key: bytes, value: ZSetValue) -> Commands:
@@ -133,7 +146,7 @@ def _array(key: bytes, value: ArrayValue) -> Commands:
 
 
 def restore_command(key: bytes, value: Any) -> list[bytes]:
-    """The RESTORE request that recreates a module value."""
+    """The RESTORE request that recreates a bitmap or a module value."""
     return [b"RESTORE", key, b"0", dump_packed(value, _PACKING, key, whole=True)]
 
 
@@ -147,6 +160,8 @@ _WRITERS: Final[dict[type, Callable[[bytes, Any], Commands]]] = {
     HashValue: _hash,
     StreamValue: _stream,
     ArrayValue: _array,
+    TimedSet: _timed_set,
+    BitmapValue: _bitmap,
 }
 
 
@@ -192,6 +207,8 @@ class CommandSnapshot:
             commands.append([b"SELECT", b"%d" % database.index])
             for key, value in database.items():
                 commands += key_commands(key, value, database.expiry(key))
+                if database.blessed.by_slot and key in database.blessed:
+                    commands.append(bless_request(key))
                 self.keys += 1
                 if len(commands) >= CHUNK_COMMANDS:
                     yield encode(commands)

@@ -10,14 +10,17 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from ...values.arrays import ArrayValue
+from ...values.bitmaps import BitmapValue
 from ...values.corruption import Malformed
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.sets import SetValue
 from ...values.streams import StreamValue
+from ...values.timed_sets import TimedSet
 from ...values.zsets import ZSetValue
 from . import (
     array_codec,
+    bitmap_codec,
     hash_codec,
     hash_templates,
     list_codec,
@@ -74,6 +77,8 @@ ENCODERS: Final[dict[type, Encode]] = {
     HashValue: hash_codec.encode_hash,
     StreamValue: stream_codec.encode,
     ArrayValue: array_codec.encode,
+    TimedSet: set_codec.encode_timed_set,
+    BitmapValue: bitmap_codec.encode,
 }
 """The encoders of the core types, by class."""
 
@@ -118,6 +123,10 @@ DECODERS: Final[dict[int, Decode]] = {
     opcodes.ARRAY: array_codec.decode,
     opcodes.HASH_TEMPLATE_PACKED: hash_templates.decode_packed,
     opcodes.HASH_TEMPLATE_STRINGS: hash_templates.decode_strings,
+    opcodes.BITMAP: bitmap_codec.decode,
+    opcodes.SET_LISTPACK_TIMES: set_codec.decode_timed_listpack,
+    opcodes.SET_MEMBER_TIMES: set_codec.decode_timed_set,
+    opcodes.GCRA: _refused("a GCRA rate limiter, which shardkv does not have"),
 }
 """The decoders for Redis's files, by type."""
 

@@ -10,6 +10,12 @@ from typing import Any, TypeAlias
 Key: TypeAlias = "tuple[bytes, Any, int | None, int | None, int | None]"
 
 
+class BlessedKey(tuple[bytes, Any, int | None, int | None, int | None]):
+    """A ``Key`` that must not be evicted."""
+
+    __slots__ = ()
+
+
 @dataclass(frozen=True, slots=True)
 class Opened:
     """The file's version, in Redis's or Valkey's numbering."""

@@ -104,7 +104,7 @@ def decode_timed_hash(data: bytes, at: int, config: Config) -> tuple[HashValue, 
         [field, held], at = read_strings(data, at, 2)
         pairs += (field, held)
         if after:
-            times[field] = _checked_time(first + after - 1)
+            times[field] = checked_time(first + after - 1)
     return _timed_hash_of(pairs, times, config), at
 
 
@@ -124,7 +124,7 @@ def decode_timed_listpack(data: bytes, at: int, config: Config) -> tuple[HashVal
         if not after.isdigit():
             raise Malformed("a field whose expiry time is not a number")
         if after != b"0":
-            times[field] = _checked_time(int(after))
+            times[field] = checked_time(int(after))
     return _timed_hash_of(pairs, times, config), at
 
 
@@ -138,11 +138,12 @@ def decode_valkey_hash(data: bytes, at: int, config: Config) -> tuple[HashValue,
         expires_at, at = read_time(data, at)
         pairs += (field, held)
         if expires_at != -1:
-            times[field] = _checked_time(expires_at)
+            times[field] = checked_time(expires_at)
     return _timed_hash_of(pairs, times, config), at
 
 
-def _checked_time(at: int) -> int:
+def checked_time(at: int) -> int:
+    """The stored expiry time of a hash field or a set member. Raises Malformed."""
     if not 0 <= at < 1 << 48:
         raise Malformed("a field with a time out of range")
     return at

@@ -13,10 +13,10 @@ from ...keyspace.database import CHECKED_OUT_MAX
 from ...keyspace.extended_values import EXTENDED_TYPES
 from ...keyspace.slots import key_slot
 from ...values.corruption import DamagedValue, Malformed
-from ...values.hashes import HashValue
 from ...values.streams import StreamValue
+from ...values.timed import TimedCollection
 from . import opcodes
-from .events import Aux, Ended, Event, Library, ModuleAux, Opened, Repaired, Select, Write
+from .events import Aux, BlessedKey, Ended, Event, Library, ModuleAux, Opened, Repaired, Select, Write
 from .faults import RdbFault, missing_database
 from .reader import RdbReader
 
@@ -149,7 +149,9 @@ class RdbLoader:
                 database.expire_at(key, expires_at)
             if idle is not None or frequency is not None:
                 self._mark(database, key, idle, frequency)
-            if type(value) is HashValue and (first := value.next_expiry) is not None:
+            if type(event) is BlessedKey:
+                database.blessed.add(key)
+            if isinstance(value, TimedCollection) and (first := value.next_expiry) is not None:
                 database.hash_times.set(key, first)
             elif type(value) in EXTENDED_TYPES:
                 database.note_extended(key)

@@ -20,8 +20,10 @@ VERSION_FIELD_TIMES: Final = 12
 VERSION_PRODUCERS: Final = 13
 #: Written if there are arrays or released stream entries: Redis 8.8.
 VERSION_ARRAYS: Final = 14
-#: The highest supported Redis RDB version: Redis 8.10.
-VERSION_READ: Final = 15
+#: Written if there are set members with expiry times, bitmaps or blessed keys: Redis 8.12.
+VERSION_MEMBER_TIMES: Final = 17
+#: The highest supported Redis RDB version: Redis 8.12.
+VERSION_READ: Final = 17
 #: Written for Valkey if hash fields have expiry times: Valkey 9.0.
 VERSION_VALKEY: Final = 80
 #: The highest supported Valkey RDB version: Valkey 9.2.
@@ -30,6 +32,7 @@ VERSIONS_VALKEY: Final = (VERSION_VALKEY, VERSION_VALKEY_READ)
 
 # ---- between keys
 
+NO_EVICT: Final = 241  #: the next key is blessed
 HASH_TEMPLATE: Final = 242
 VALKEY_WRITE: Final = 242  #: a command that ran while the snapshot was sent without a fork
 SLOT_IMPORT: Final = 243  #: Valkey: a slot was being imported; Redis: a module's metadata of a key
@@ -46,7 +49,7 @@ EXPIRE_SECONDS: Final = 253
 SELECTDB: Final = 254
 EOF: Final = 255
 #: The smallest byte that is an opcode rather than a type.
-FIRST_OPCODE: Final = HASH_TEMPLATE
+FIRST_OPCODE: Final = NO_EVICT
 
 # ---- types of values
 
@@ -83,6 +86,10 @@ HASH_TEMPLATE_PACKED: Final = 29
 HASH_TEMPLATE_PACKED_REF: Final = 30
 HASH_TEMPLATE_STRINGS: Final = 31
 HASH_TEMPLATE_STRINGS_REF: Final = 32
+BITMAP: Final = 33
+SET_LISTPACK_TIMES: Final = 34
+SET_MEMBER_TIMES: Final = 35
+GCRA: Final = 36
 
 # ---- lengths: the two highest bits of the first byte, or the whole of it
 

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 _VERSION: Final = Struct("<H")
 _CRC: Final = Struct("<Q")
 _STRING: Final = bytes((opcodes.STRING,))
+_BLESSED: Final = bytes((opcodes.NO_EVICT,))
 _WRITTEN: Final = _VERSION.pack(opcodes.VERSION_WRITTEN)
 _FOOTER: Final = _VERSION.size + _CRC.size
 #: Shorter strings are cheaper to send than to compress.
@@ -93,3 +94,15 @@ def load(body: bytes, version: int, config: Config) -> Any:
     if end != len(body):
         raise RdbFault(min(end, len(body)), "the value ends too early" if end > len(body) else "more than one value")
     return value
+
+
+def with_blessing(payload: bytes) -> bytes:
+    """The payload after the opcode that a blessed key has in a snapshot. Only shardkv reads this form, with which a key
+    and its blessing move in one step."""
+    return sealed(_BLESSED + payload, opcodes.VERSION_MEMBER_TIMES)
+
+
+def split_blessing(payload: bytes) -> tuple[bytes, bool]:
+    """The payload without what ``with_blessing`` adds, and whether it had that."""
+    opened = unsealed(payload) if payload.startswith(_BLESSED) else None
+    return (payload, False) if opened is None else (opened[0][1:], True)

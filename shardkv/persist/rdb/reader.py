@@ -17,7 +17,7 @@ from ..aof.reader import AofFault, Torn, cut
 from . import opcodes
 from .codecs import DECODERS, DECODERS_VALKEY, KEEPERS
 from .compression import HEADER_SIZE, Frame
-from .events import Aux, Ended, Event, Library, Opened, Repaired, Resize, Select, SlotSize, Write
+from .events import Aux, BlessedKey, Ended, Event, Library, Opened, Repaired, Resize, Select, SlotSize, Write
 from .faults import EmptyValue, RdbFault, Repairable, Short
 from .hash_templates import Templates
 from .module_codec import decode_aux
@@ -143,6 +143,7 @@ class RdbReader:
         expires: int | None = None
         idle: int | None = None
         freq: int | None = None
+        blessed_at = -1  # the start of the last record that had the opcode NO_EVICT
         try:
             if not self.version:
                 yield self._open(data)
@@ -194,7 +195,8 @@ class RdbReader:
                         if at > size:
                             raise Short(at) from None
                         if not self.importing >> key_slot(key) & 1:
-                            yield key, value, expires, idle, freq
+                            found = key, value, expires, idle, freq
+                            yield BlessedKey(found) if blessed_at == start else found
                             yield Repaired(key, repaired.reason)
                         start = at
                         expires = idle = freq = None
@@ -210,6 +212,9 @@ class RdbReader:
                 elif kind == opcodes.FREQ:
                     freq = data[at + 1]
                     at += 2
+                    continue
+                elif kind == opcodes.NO_EVICT and not self._valkey:
+                    blessed_at, at = start, at + 1
                     continue
                 elif kind == opcodes.EXPIRE_SECONDS:
                     raw, at = read_fixed(data, at + 1, 4)
@@ -244,7 +249,8 @@ class RdbReader:
                 if at > size:
                     raise Short(at)
                 if not (self.importing and self.importing >> key_slot(key) & 1):
-                    yield key, value, expires, idle, freq
+                    found = key, value, expires, idle, freq
+                    yield BlessedKey(found) if blessed_at == start else found
                 start = at
                 expires = idle = freq = None
         except Malformed as malformed:
@@ -361,4 +367,4 @@ def _other(data: bytes, at: int, kind: int) -> tuple[Event, int]:
         raise Malformed("functions in the format of a preview of Redis 7.0")
     if kind == opcodes.MODULE_AUX:
         return decode_aux(data, at)
-    raise Malformed("a module's metadata of a key")
+    raise Malformed("a module's metadata of a key" if kind == opcodes.SLOT_IMPORT else f"unknown opcode {kind}")

@@ -71,6 +71,7 @@ cdef enum:
     TYPE_ZSET_LISTPACK = 17
     TYPE_QUICKLIST_2 = 18
     TYPE_STREAM_2 = 19
+    NO_EVICT = 241
     IDLE = 248
     EXPIRE_MS = 252
     NODE_PACKED = 2
@@ -96,6 +97,7 @@ cdef class Writer:
     cdef Buffer out, pack
     cdef object packing
     cdef Marks marks
+    cdef set blessed  #: the blessed keys of the slot, or None
     cdef bint compressed
     cdef object steps  #: what is left of the last key, or None
 
@@ -211,6 +213,8 @@ cdef class Writer:
             put(&self.out, expiry_of(entry), 8)
         if self.marks.opcode:
             put_mark(&self.out, &self.marks, entry.stamp)
+        if self.blessed is not None and key_of(entry)[: key_size_of(entry)] in self.blessed:
+            put_byte(&self.out, NO_EVICT)
         cdef Py_ssize_t place = self.out.size
         put_byte(&self.out, TYPE_STRING)
         put_text(&self.out, key_of(entry), key_size_of(entry), NULL, self.compressed)
@@ -220,10 +224,11 @@ cdef class Writer:
         return steps
 
 
-def write_slot(KeyTable table not None, packing, marks, Py_ssize_t chunk):
+def write_slot(KeyTable table not None, packing, marks, Py_ssize_t chunk, set blessed=None):
     """See ``slot_writer_pure``."""
     cdef Writer writer = Writer(packing, marks)
     cdef uint32_t index = 0, place
+    writer.blessed = blessed
     while index < table.bucket_count:
         prefetch_bucket(&table.buckets[index], 0)
         place = 0

@@ -21,10 +21,12 @@ _STRING: Final = _TYPES[opcodes.STRING]
 _DIGITS_END: Final = ord("9")
 
 
-def write_slot(table: KeyTable, packing: Packing, marks: UsageMarks | None, chunk: int) -> Iterator[bytes]:
+def write_slot(
+    table: KeyTable, packing: Packing, marks: UsageMarks | None, chunk: int, blessed: set[bytes] | None = None
+) -> Iterator[bytes]:
     """The keys of a table, each after its expiry time and its mark, in pieces. The compiled version makes these
     about ``chunk`` bytes long. The table must not change meanwhile."""
-    yield _write(table, table.items(), packing, marks)
+    yield _write(table, table.items(), packing, marks, blessed)
 
 
 def write_keys(table: KeyTable, packing: Packing, keys: list[bytes]) -> bytes:
@@ -32,7 +34,13 @@ def write_keys(table: KeyTable, packing: Packing, keys: list[bytes]) -> bytes:
     return _write(table, ((key, table.view(key)) for key in keys if key in table), packing, None)
 
 
-def _write(table: KeyTable, items: Iterable[tuple[bytes, Any]], packing: Packing, marks: UsageMarks | None) -> bytes:
+def _write(
+    table: KeyTable,
+    items: Iterable[tuple[bytes, Any]],
+    packing: Packing,
+    marks: UsageMarks | None,
+    blessed: set[bytes] | None = None,
+) -> bytes:
     out: list[bytes] = []
     append = out.append
     text = packing.text
@@ -43,6 +51,8 @@ def _write(table: KeyTable, items: Iterable[tuple[bytes, Any]], packing: Packing
             append(_EXPIRES(opcodes.EXPIRE_MS, at))
         if marks is not None:
             append(marks.encode(table.stamp(key)))
+        if blessed and key in blessed:
+            append(bytes((opcodes.NO_EVICT,)))
         # The most common case: a short string whose first byte sorts after the digits is neither an integer nor
         # compressed.
         length = len(key)

@@ -5,7 +5,9 @@ from __future__ import annotations
 from typing import Final
 
 from ...values.arrays import ArrayValue
+from ...values.bitmaps import BitmapValue
 from ...values.streams import StreamValue
+from ...values.timed_sets import TimedSet
 from . import opcodes, stream_codec
 from .hash_codec import needs_field_times
 
@@ -14,6 +16,8 @@ _OF_STREAMS: Final = {opcodes.STREAM_4: opcodes.VERSION_PRODUCERS, opcodes.STREA
 
 def version_of(value: object, *, valkey: bool = False) -> int:
     """With ``valkey``, Valkey's own version where the two store a value differently."""
+    if type(value) is BitmapValue or (type(value) is TimedSet and value.next_expiry is not None):
+        return opcodes.VERSION_MEMBER_TIMES
     if type(value) is ArrayValue:
         return opcodes.VERSION_ARRAYS
     if type(value) is StreamValue:

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from errno import EINVAL
+from functools import partial
+from itertools import chain
 from struct import Struct
 from typing import TYPE_CHECKING, Final
 
@@ -54,7 +56,8 @@ class RdbWriter:
         return b"".join(self._slot_pieces(database, slot))
 
     def _slot_pieces(self, database: Database, slot: int) -> Iterator[bytes]:
-        return write_slot(database.values[slot], self._packing, self._marks(database, slot), CHUNK)
+        blessed = database.blessed.by_slot.get(slot)
+        return write_slot(database.values[slot], self._packing, self._marks(database, slot), CHUNK, blessed)
 
     def _marks(self, database: Database, slot: int) -> UsageMarks | None:
         if not (self._idle or self._freq):
@@ -94,19 +97,22 @@ class RdbWriter:
 
 
 def have_field_times(databases: Iterable[Database | None]) -> bool:
-    """Whether any hash has field expiry times, for which Redis's and Valkey's formats differ."""
+    """Whether any hash may have field expiry times, for which Redis's and Valkey's formats differ."""
     return any(len(database.hash_times) for database in databases if database is not None)
 
 
 def version_for(databases: Iterable[Database | None], *, valkey: bool = False) -> int:
     """The lowest version that holds these databases."""
     opened = [database for database in databases if database is not None]
+    if any(database.blessed for database in opened):
+        return opcodes.VERSION_MEMBER_TIMES
     highest = opcodes.VERSION_WRITTEN
-    for value in (database.get(key) for database in opened for key in database.extended):
-        highest = max(highest, version_of(value))
-        if highest == opcodes.VERSION_ARRAYS:
-            break
-    if highest > opcodes.VERSION_FIELD_TIMES or not have_field_times(opened):
+    for database in opened:
+        for key in chain(database.extended, database.hash_times):
+            highest = max(highest, version_of(database.view(key)))
+            if highest == opcodes.VERSION_MEMBER_TIMES:
+                return highest
+    if highest != opcodes.VERSION_FIELD_TIMES:
         return highest
     return opcodes.VERSION_VALKEY if valkey else opcodes.VERSION_FIELD_TIMES
 
@@ -131,7 +137,7 @@ class Snapshot:
     caller can do other work in between. ``valkey``: use Valkey's format where the two differ.
     """
 
-    __slots__ = ("_checked", "_databases", "_head", "_module_data", "_writer", "keys", "total")
+    __slots__ = ("_checked", "_databases", "_head", "_module_data", "_new_writer", "_valkey", "keys", "total")
 
     def __init__(
         self,
@@ -146,10 +152,10 @@ class Snapshot:
         valkey: bool = False,
     ) -> None:
         self._databases = [database for database in databases if database is not None]
-        version = version_for(databases, valkey=valkey)
-        self._writer = RdbWriter(config, now, 1 if stepwise else CHUNK, valkey=version == opcodes.VERSION_VALKEY)
+        self._valkey = valkey
+        self._new_writer = partial(RdbWriter, config, now, 1 if stepwise else CHUNK)
         self._checked = config.rdbchecksum
-        self._head = opening(version, remarks, libraries)
+        self._head = list(remarks), list(libraries)
         self._module_data = module_data  #: AUX records
         self.keys = 0  #: written so far
         self.total = sum(database.size for database in self._databases)
@@ -167,10 +173,12 @@ class Snapshot:
         yield ending(crc)
 
     def _body(self) -> Iterator[bytes]:
-        yield self._head
+        version = version_for(self._databases, valkey=self._valkey)  # It may visit many keys, so the child does it.
+        writer = self._new_writer(valkey=version == opcodes.VERSION_VALKEY)
+        yield opening(version, *self._head)
         yield from self._module_data
         for database in self._databases:
-            for keys, chunk in self._writer.database_chunks(database):
+            for keys, chunk in writer.database_chunks(database):
                 self.keys += keys
                 yield chunk
         yield bytes((opcodes.EOF,))

@@ -49,6 +49,7 @@ class Evicting:
         self._propagation = propagation
         self._statistics = statistics
         self._observers = observers
+        self._fruitless = 0  #: the empty samples in a row at the end of the last ``make_room``
         self.policy = Policy.named("noeviction")
         self._eviction = eviction(self.policy, rng)
 
@@ -64,7 +65,8 @@ class Evicting:
         stopwatch = self._time.stopwatch
         started = stopwatch()
         until = started + _time_limit(self._config.maxmemory_eviction_tenacity)
-        fruitless = 0
+        # Samples of blessed keys take time, so one call may end long before it has had enough empty ones.
+        fruitless = min(self._fruitless, FRUITLESS - 1) if self.meets_blessings else 0
         while self._databases.accounting.size > target and fruitless < FRUITLESS:
             fruitless = 0 if self._portion(target) else fruitless + 1
             if stopwatch() >= until:
@@ -72,12 +74,18 @@ class Evicting:
         self._statistics.instruments.record_latency("eviction-cycle", stopwatch() - started)
         if self._observers.waiting.ready:
             self._observers.waiting.serve()
+        self._fruitless = fruitless
         return fruitless < FRUITLESS
+
+    @property
+    def meets_blessings(self) -> bool:
+        """Whether the policy would choose among the keys of a database that has blessed ones."""
+        return any(each.blessed and (each.expiring or not self.policy.volatile) for each in self._databases.opened)
 
     def _portion(self, target: float) -> int:
         """Evict one batch. Returns the number of evicted keys."""
         keys = sum(database.size for database in self._databases.opened)
-        if not keys:
+        if keys == sum(len(database.blessed) for database in self._databases.opened):
             return 0
         samples = self._config.maxmemory_samples
         size = self._databases.accounting.size

@@ -1,4 +1,4 @@
-"""Expiration of keys and hash fields: lazily on access, and actively in the background.
+"""Expiration of keys, hash fields and set members: lazily on access, and actively in the background.
 
 A replica waits for its primary's deletions. The exception is keys that clients of a writable replica gave an expiry.
 """
@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from ...config import Config
 from ...keyspace.bulk_delete import delete_keys
 from ...keyspace.expiry import ExpireCycle, postpone
-from ...values.hashes import HashValue
+from ...values.timed import TimedCollection
 from ..batch_time import BatchTime
 from ..call import Call
 from ..observers.observers import Observers
@@ -128,9 +128,9 @@ class Expiring:
         """Record an expiry set by a client of a writable replica, which the primary will not enforce."""
         self.remembered[database.index, key] = None
 
-    # ---- hash fields
+    # ---- hash fields, and set members, which count as fields here
 
-    def fields_expired(self, db: Database, name: bytes, held: HashValue, gone: Sequence[bytes]) -> None:
+    def fields_expired(self, db: Database, name: bytes, held: TimedCollection, gone: Sequence[bytes]) -> None:
         """Propagate and notify the deletion of expired fields. The key is deleted with its last field."""
         emptied = not len(held)
         if emptied:
@@ -138,11 +138,12 @@ class Expiring:
         db.dirty += len(gone)
         self._statistics.stats.expired_fields += len(gone)
         if self._observers.interests.observed:
-            self._observers.signal_modified(db, name, "hexpired")
-            self._observers.notice_fields(db, name, "hexpired", gone)
+            event = f"{held.wording.prefix}expired"
+            self._observers.signal_modified(db, name, event)
+            self._observers.notice_fields(db, name, event, gone)
             if emptied:
                 self._observers.signal_modified(db, name, "del")
-        self._propagation.add(db, [b"HDEL", name, *gone])
+        self._propagation.add(db, [held.wording.removal.upper().encode(), name, *gone])
 
     def expire_fields(self, db: Database, now: int, limit: int) -> bool:
         """Delete up to ``limit`` fields of the database that expired before ``now``. True if more are due.
@@ -156,7 +157,7 @@ class Expiring:
                 return False
             left -= 1
             held = db.get(names[0])
-            if type(held) is not HashValue:
+            if not isinstance(held, TimedCollection):
                 continue
             if self._locks.covers(names[0]) or db.is_in_transit(names[0]):
                 db.note_fields(names[0], now)
@@ -249,8 +250,8 @@ class Expiring:
         return False
 
 
-def note_expiry(db: Database, name: bytes, held: HashValue) -> None:
-    """Register a hash for active field expiration. Call this when it is stored or a field gets a TTL."""
+def note_expiry(db: Database, name: bytes, held: TimedCollection) -> None:
+    """Register a hash or set for active field expiration. Call this when it is stored or a field gets a TTL."""
     first = held.next_expiry
     if first is not None:
         db.note_fields(name, first)

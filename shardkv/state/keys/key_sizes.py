@@ -9,6 +9,7 @@ from typing import Any, Final, TypeAlias
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.sets import SetValue
+from ...values.timed_sets import TimedSet
 from ...values.zsets import ZSetValue
 from ..batch_time import BatchTime
 from .databases import Databases
@@ -20,6 +21,7 @@ _KINDS: Final[dict[type, str]] = {
     **dict.fromkeys((bytes, bytearray, int), "strings_sizes"),
     ListValue: "lists_items",
     SetValue: "sets_items",
+    TimedSet: "sets_items",
     ZSetValue: "zsets_items",
     HashValue: "hashes_items",
 }

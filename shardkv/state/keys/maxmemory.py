@@ -69,6 +69,7 @@ class MemoryLimit:
         self._overdue = 0  #: the bytes of unfreed values beyond their allowance, which count against the limit
         self.pressed = False  #: the limit is exceeded
         self.starved = False  #: the limit is exceeded and nothing can be evicted
+        self._held_by_blessings = False  #: the limit is exceeded, and only blessed keys are left to evict
         self.refuses_only = False  #: starved under a policy that never evicts, so ``relieve`` has nothing to try
         self._exceeded_since: float | None = None
         self._exceeded_seconds = 0.0
@@ -157,8 +158,15 @@ class MemoryLimit:
 
     def has_room(self, size: int) -> bool:
         """Whether ``size`` more bytes fit under the limit, after eviction if the policy allows it."""
+        if self._held_by_blessings:
+            return size + self.accounting.size <= self._room + self._tolerance
         evicts = self._evicting.policy.order and not self.starved
         return size + (0 if evicts else self.accounting.size) <= self._room
+
+    @property
+    def _tolerance(self) -> int:
+        """The bytes by which writes may exceed the limit while blessed keys prevent eviction."""
+        return self._config.maxmemory // 4
 
     def _spare(self, limit: float) -> int:
         """The reserve that eviction frees beyond what is needed, in bytes."""
@@ -191,6 +199,9 @@ class MemoryLimit:
         else:
             self.starved = True
         self.starved = self.starved and accounting.size > limit
+        self._held_by_blessings = bool(self.starved and evicts and self._evicting.meets_blessings)
+        if self._held_by_blessings:
+            self.starved = accounting.size > limit + self._tolerance
         self.refuses_only = self.starved and not self._evicting.policy.order and not self._overdue
         if accounting.size <= accounting.limit:
             self._relieved()
@@ -219,7 +230,7 @@ class MemoryLimit:
         )
 
     def _relieved(self) -> None:
-        self.pressed = self.starved = self.refuses_only = False
+        self.pressed = self.starved = self.refuses_only = self._held_by_blessings = False
         if self._exceeded_since is not None:
             self._exceeded_seconds += self._time.stopwatch() - self._exceeded_since
             self._exceeded_since = None
@@ -231,7 +242,7 @@ class MemoryLimit:
     def deadline(self) -> int | None:
         """The current time if ``tick`` has work to do, or None."""
         evicts = self.pressed and self._evicting.policy.order and not self.starved and self._may_evict()
-        return self._time.now if evicts or self._is_stamping else None
+        return self._time.now if (evicts and not self._held_by_blessings) or self._is_stamping else None
 
     def tick(self) -> None:
         """Continue unfinished stamping or eviction."""

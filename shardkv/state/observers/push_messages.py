@@ -17,7 +17,7 @@ from ...declaration.flags import Flags
 from ...extensions import SharedField
 from ...pubsub.channels import ChannelKind, Channels
 from ...pubsub.field_events import field_messages
-from ...pubsub.notify import Wanted, event_channel, key_channel, wanted
+from ...pubsub.notify import PUBLISHED_AS, Wanted, event_channel, key_channel, wanted
 from ...pubsub.sentinel_channels import SENTINEL_CHANNELS
 from ...pubsub.tracking import InvalidationTable
 from ...resp.encoder import encode
@@ -165,6 +165,7 @@ class Messages:
         asked = self.wanted
         if asked is None or not self.channels or not asked.includes(event):
             return
+        event = PUBLISHED_AS.get(event, event)
         if asked.by_key:
             self._publish_event(key_channel(database, key), event.encode())
         if asked.by_event:

@@ -27,8 +27,8 @@ def zeroed_bytes(Py_ssize_t count):
     return made
 
 
-def zeroed_counters(Py_ssize_t count):
-    cdef array made = clone(array("I"), count, False)
+def zeroed_counters(Py_ssize_t count, str typecode="I"):
+    cdef array made = clone(array(typecode), count, False)
     if count:
-        zero_lazily(made.data.as_chars, count * sizeof(uint32_t))
+        zero_lazily(made.data.as_chars, count * made.itemsize)
     return made

@@ -12,9 +12,9 @@ def zeroed_bytes(count: int) -> bytearray:
     return bytearray(count)
 
 
-def zeroed_counters(count: int) -> array[int]:
-    """Of 32 bits each."""
-    return array("I", [0]) * count
+def zeroed_counters(count: int, typecode: str = "I") -> array[int]:
+    """Of 32 bits each by default."""
+    return array(typecode, [0]) * count
 
 
 if not TYPE_CHECKING and is_compiled(".kernels", __package__):

@@ -18,7 +18,7 @@ from .topk.value import TopK
 
 module = Module(
     "bf",
-    version="8.10.0",
+    version="8.12.0",
     category="bloom",
     types=[BloomFilter, CuckooFilter, CountMinSketch, TopK, TDigest],
     options=BloomOptions,

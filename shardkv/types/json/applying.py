@@ -13,13 +13,14 @@ from ...resp.replies import Reply
 from .access import find
 from .arguments import NO_KEY, root_at
 from .document import Document, is_same
-from .editing import replaced
-from .nodes import MAX_DEPTH, MAX_SIZE, MAX_VALUE_DEPTH, Location, Node, Steps, T, finish, size_of
+from .editing import replaced, with_member
+from .nodes import MAX_DEPTH, MAX_SIZE, MAX_VALUE_DEPTH, OBJECT, Location, Node, Steps, T, finish, size_of
+from .options import JsonOptions
 from .parsing import is_shallow
 from .paths import Path
 from .replies import Elements
 from .results import SKIPPED, Results
-from .selectors import Match, Matches
+from .selectors import Match, Matches, Search
 
 #: How often a long write starts again after another client changed its document, before it stops pausing.
 _ATTEMPTS: Final = 3
@@ -64,9 +65,10 @@ def matches_to_change(ctx: Context, path: Path, root: Node) -> Matches:
     return path.as_stored.matches(root, limited=False) if ctx.applying_stream else path.matches(root)
 
 
-def replicate_outcome(ctx: Context, *paths: Path) -> None:
-    """After a write: send the documents instead of the request, if a replica or the AOF could misread a path."""
-    if not ctx.applying_stream and any(path.parsed.is_extended for path in paths):
+def replicate_outcome(ctx: Context, *paths: Path, created: bool = False) -> None:
+    """After a write: send the documents instead of the request, if a replica or the AOF could misread a path, or would
+    need ``json-auto-create-deep-paths`` for what the write has ``created``."""
+    if not ctx.applying_stream and (created or any(path.parsed.is_extended for path in paths)):
         propagate_outcome(ctx)
 
 
@@ -85,6 +87,34 @@ def checked(root: Node) -> Node:
     if size_of(root) > MAX_SIZE:
         raise ReplyError("ERR the document would be larger than 2 GB")
     return root
+
+
+def creates_paths(ctx: Context) -> bool:
+    return ctx.options(JsonOptions).json_auto_create_deep_paths
+
+
+def with_missing(ctx: Context, root: Node, path: Path, value: Node) -> Steps[Node]:
+    """The root with a value wherever the names at the end of a path are missing in an object. Raises TooDeep."""
+    parents, names = (path.as_stored if ctx.applying_stream else path).query.split_names()
+    for match in parents.walk(root, Search(root, limited=not ctx.applying_stream)) if names else ():
+        if match is not None:
+            root = _with_names(ctx, root, match[0], names, value)
+        yield
+    return root
+
+
+def _with_names(ctx: Context, root: Node, location: Location, names: tuple[bytes, ...], value: Node) -> Node:
+    parent = find(root, location)
+    while parent is not None and names and (child := find(parent, names[:1])) is not None:
+        parent, location, names = child, (*location, names[0]), names[1:]
+    if parent is None or parent[0] != OBJECT or not names:
+        return root
+    if len(location) + len(names) > (MAX_DEPTH if ctx.applying_stream else MAX_VALUE_DEPTH):
+        raise TooDeep("ERR recursion limit exceeded")
+    check_depth(ctx, len(location) + len(names), value)
+    for name in reversed(names[1:]):
+        value = with_member(b"{}", name, value)
+    return checked(replaced(root, location, with_member(parent, names[0], value)))
 
 
 def store(ctx: Context, key: bytes, root: Node, event: str, *, whole: bool = False) -> None:
@@ -145,20 +175,28 @@ class _Changes:
 
 
 def update(
-    ctx: Context, key: bytes, path: Path, kinds: bytes, change: Change, collector: Callable[[], Results]
+    ctx: Context,
+    key: bytes,
+    path: Path,
+    kinds: bytes,
+    change: Change,
+    collector: Callable[[], Results],
+    start: Node | None = None,
 ) -> Steps[Reply]:
-    """Changes each match of one of these kinds, unless an earlier change has removed it."""
+    """Changes each match of one of these kinds, unless an earlier change has removed it. ``start`` is the value that
+    ``json-auto-create-deep-paths`` gives to a missing one."""
 
-    def work(original: Node | None) -> Steps[tuple[_Changes, Reply]]:
+    def work(original: Node | None) -> Steps[tuple[_Changes, Reply, bool]]:
         if original is None:
             raise ReplyError(NO_KEY)
-        changes, results = _Changes(original, kinds, change), collector()
+        root = (yield from with_missing(ctx, original, path, start)) if start and creates_paths(ctx) else original
+        changes, results = _Changes(root, kinds, change), collector()
         apply = changes.deepest_first if kinds == b"[" and ".." in path.text else changes.in_order
-        yield from apply(matches_to_change(ctx, path, original), results)
-        return changes, (yield from results.reply())
+        yield from apply(matches_to_change(ctx, path, root), results)
+        return changes, (yield from results.reply()), root is not original
 
-    changes, reply = yield from on_current(ctx, (key,), work)
+    changes, reply, created = yield from on_current(ctx, (key,), work)
     if changes.changed:
         store(ctx, key, changes.root, ctx.command.name)
-        replicate_outcome(ctx, path)
+        replicate_outcome(ctx, path, created=created)
     return reply

@@ -59,7 +59,7 @@ def _insert(ctx: Context, words: list[bytes], index: int | None, texts: list[byt
         return extended(node, position, elements), length + len(texts)
 
     collector = usual(ctx, path, _NO_ARRAY, path.original if index is None else path.text)
-    return (yield from update(ctx, words[1], path, _ARRAYS, change, collector))
+    return (yield from update(ctx, words[1], path, _ARRAYS, change, collector, None if index else b"[]"))
 
 
 def arrappend(ctx: Context, words: list[bytes]) -> Steps[Reply]:

@@ -13,8 +13,9 @@ from ...module import Context, Flags, Module, Reach
 from ...resp.replies import Reply
 from .document import Document
 from .nodes import Steps
+from .options import JsonOptions
 
-module = Module("ReJSON", version="8.10.0", category="json", types=[Document])
+module = Module("ReJSON", version="8.12.0", category="json", types=[Document], options=JsonOptions)
 
 READS: Final = key("key", READ)
 CHANGES: Final = key("key", CHANGE)

@@ -40,7 +40,9 @@ def _power(base: float, exponent: float) -> float:
         return math.nan
 
 
-def _calculate(ctx: Context, words: list[bytes], operation: Callable[[float, float], float]) -> Steps[Reply]:
+def _calculate(
+    ctx: Context, words: list[bytes], operation: Callable[[float, float], float], start: Node | None = None
+) -> Steps[Reply]:
     path, resp3 = (yield from read_path(words[2])), ctx.resp3
     operand = yield from _operand(words[3])
 
@@ -64,12 +66,12 @@ def _calculate(ctx: Context, words: list[bytes], operation: Callable[[float, flo
         collector = partial(Each, resp3)
     elif path.legacy:
         collector = usual(ctx, path, "does not contains a number")
-    return (yield from update(ctx, words[1], path, NUMBERS, change, collector))
+    return (yield from update(ctx, words[1], path, NUMBERS, change, collector, start))
 
 
 def numincrby(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.NUMINCRBY."""
-    return _calculate(ctx, words, operator.add)
+    return _calculate(ctx, words, operator.add, b"0")
 
 
 def nummultby(ctx: Context, words: list[bytes]) -> Steps[Reply]:
@@ -107,4 +109,4 @@ def strappend(ctx: Context, words: list[bytes]) -> Steps[Reply]:
         node = extended(node, access.length(node), suffix)
         return node, access.length(node)
 
-    return (yield from update(ctx, words[1], path, b'"', change, usual(ctx, path, "not a string")))
+    return (yield from update(ctx, words[1], path, b'"', change, usual(ctx, path, "not a string"), b'""'))

@@ -140,6 +140,16 @@ class Query:
         #: Where the only possible match is; None if there can be several.
         self.location: Location | None = keys if len(keys) == len(selectors) else None
 
+    def split_names(self) -> tuple[Query, tuple[bytes, ...]]:
+        """The query without the single names at its end, and those names."""
+        selectors, names = list(self._selectors), []
+        while selectors and isinstance(key := only_key(selectors[-1]), bytes):
+            selectors.pop()
+            names.append(key)
+        if selectors and isinstance(selectors[-1], Descendants):  # It would skip the objects that lack the name.
+            selectors[-1] = Descendants(Wildcard())
+        return Query(selectors), tuple(reversed(names))
+
     def compiled(self) -> tuple[Location, Program] | None:
         """The location below which all matches lie, and the program that finds them from there."""
         start = []

@@ -10,7 +10,17 @@ from ...module import OK, Context, ReplyError
 from ...module.isolation import propagate_outcome
 from ...resp.replies import Reply
 from .access import children, find
-from .applying import TooDeep, check_depth, checked, matches_to_change, on_current, replicate_outcome, store
+from .applying import (
+    TooDeep,
+    check_depth,
+    checked,
+    creates_paths,
+    matches_to_change,
+    on_current,
+    replicate_outcome,
+    store,
+    with_missing,
+)
 from .arguments import json_value, root_at
 from .binary_formats import from_bson
 from .editing import replaced, with_member, without_member
@@ -53,13 +63,32 @@ def _added(ctx: Context, root: Node, path: Path, value: Node) -> Node | None:
     return checked(replaced(root, location[:-1], with_member(parent, location[-1], value)))
 
 
-def _assigned(ctx: Context, original: Node | None, path: Path, value: Node, mode: str) -> Steps[Node | None]:
-    """The root with a value at a path, or None if nothing is stored. ``mode`` is NX, XX, MERGE or empty."""
+def _can_create_key(ctx: Context, path: Path) -> bool:
+    return path.is_root or (creates_paths(ctx) and path.is_valid and path.query.split_names()[0].location == ())
+
+
+def _has_parent(root: Node, path: Path) -> bool:
+    location = path.query.location
+    return location is not None and find(root, location[:-1]) is not None
+
+
+def _assigned(
+    ctx: Context, original: Node | None, path: Path, value: Node, mode: str, created: list[Path]
+) -> Steps[Node | None]:
+    """The root with a value at a path, or None if nothing is stored. ``mode`` is NX, XX, MERGE or empty. The path is
+    added to ``created`` if the result depends on ``json-auto-create-deep-paths``."""
     if original is None:
-        if mode != "XX" and not path.is_root:
+        if mode == "XX" or path.is_root:
+            return None if mode == "XX" else value
+        if not _can_create_key(ctx, path):
             raise ReplyError(_ONLY_AT_ROOT)
-        return None if mode == "XX" else value
-    root = None
+        created.append(path)
+        return (yield from with_missing(ctx, b"{}", path, value))
+    root, meant = None, path.as_stored if ctx.applying_stream else path
+    is_deep = creates_paths(ctx) and mode != "XX" and not _has_parent(original, meant) and meant.query.split_names()[1]
+    if is_deep and (filled := (yield from with_missing(ctx, original, path, value))) is not original:
+        root = filled
+        created.append(path)
     for match in () if mode == "NX" else matches_to_change(ctx, path, original):
         if match is None:
             yield
@@ -67,7 +96,7 @@ def _assigned(ctx: Context, original: Node | None, path: Path, value: Node, mode
             check_depth(ctx, len(match[0]), value)
             new = (yield from _merged(old, value)) if mode == "MERGE" else value
             root = checked(replaced(root or original, match[0], new))
-    return root if root or mode == "XX" else _added(ctx, original, path, value)
+    return root if root or is_deep or mode == "XX" else _added(ctx, original, path, value)
 
 
 def _with_options(ctx: Context, text: bytes, options: list[bytes], mode: str) -> Steps[tuple[Node, str]]:
@@ -99,14 +128,17 @@ def _converted(ctx: Context, text: bytes, settings: dict[str, str]) -> Steps[Nod
 def _write(ctx: Context, words: list[bytes], mode: str) -> Steps[Reply]:
     key, path = words[1], (yield from read_path(words[2]))
     value, mode = yield from _with_options(ctx, words[3], words[4:], mode)
+    created: list[Path] = []
     try:
-        root = yield from on_current(ctx, (key,), lambda original: _assigned(ctx, original, path, value, mode))
+        root = yield from on_current(ctx, (key,), lambda original: _assigned(ctx, original, path, value, mode, created))
     except TooDeep:
+        if creates_paths(ctx):
+            raise
         return None
     if root is None:
         return None
     store(ctx, key, root, ctx.command.name, whole=root is value)
-    replicate_outcome(ctx, path)
+    replicate_outcome(ctx, path, created=bool(created))
     return OK
 
 
@@ -123,8 +155,9 @@ def merge(ctx: Context, words: list[bytes]) -> Steps[Reply]:
 def mset(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.MSET."""
     keys, assignments, too_deep = words[1::3], [], []
+    created: list[Path] = []
     for key, word, text in zip_longest(keys, words[2::3], words[3::3]):
-        if word is not None and root_at(ctx, key, writing=True) is None and not path_of(word).is_root:
+        if word is not None and root_at(ctx, key, writing=True) is None and not _can_create_key(ctx, path_of(word)):
             raise ReplyError(_ONLY_AT_ROOT)
         if text is None:
             raise ctx.command.arity_error()
@@ -136,13 +169,15 @@ def mset(ctx: Context, words: list[bytes]) -> Steps[Reply]:
         for (key, path, value), original in zip(assignments, originals, strict=True):
             yield
             try:
-                root = yield from _assigned(ctx, roots[key], path, value, "")
+                root = yield from _assigned(ctx, roots[key], path, value, "", created)
             except TooDeep:
+                if original is None and creates_paths(ctx):
+                    raise
                 too_deep.append(key)
                 continue
             except ReplyError:
                 # As in Redis, it is no error if an earlier triplet has removed what the path matched.
-                if not (yield from _assigned(ctx, original, path, value, "")):
+                if not (yield from _assigned(ctx, original, path, value, "", [])):
                     raise
                 continue
             if root:
@@ -156,5 +191,5 @@ def mset(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     if changes and too_deep and not ctx.applying_stream:
         propagate_outcome(ctx)  # a replica would store those values
     elif changes:
-        replicate_outcome(ctx, *(path for _, path, _ in assignments if path.is_valid))
+        replicate_outcome(ctx, *(path for _, path, _ in assignments if path.is_valid), created=bool(created))
     return OK if len(changes) == len(assignments) else None

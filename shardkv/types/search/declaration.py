@@ -21,7 +21,7 @@ GROWS: Final = Flags.WRITE | Flags.DENYOOM
 
 module = Module(
     "search",
-    version="8.10.0",
+    version="8.12.0",
     category="search",
     options=SearchOptions,
     types=[Suggestions],

@@ -1,6 +1,6 @@
-"""Index definitions in snapshots, in the format of Redis's ``ft_index0``. Version 23 is written, 23 to 27 are read.
+"""Index definitions in snapshots, in the format of Redis's ``ft_index0``. Version 23 is written, 23 to 28 are read.
 
-Version 23 has no place for INDEXALL, EPSILON or SVS-VAMANA. An index with one of them gets a flag of ours and is
+Version 23 has no place for INDEXALL, EPSILON, SQ8 or SVS-VAMANA. An index with one of them gets a flag of ours and is
 followed by its FT.CREATE request; Redis cannot load such a file.
 
 Versions before 0.4.0 read the fields back through FT.CREATE, so they are written in an order that it can express. If
@@ -20,7 +20,7 @@ from .definition_requests import unambiguous_order
 from .schema import Field, Schema
 from .schema_parser import parse_create
 from .vectors.elements import ELEMENTS, METRICS
-from .vectors.spec import SVS, VectorSpec
+from .vectors.spec import HNSW_COMPRESSIONS, SVS, VectorSpec
 
 #: A schema and its aliases.
 Definition: TypeAlias = tuple[Schema, list[bytes]]
@@ -90,7 +90,9 @@ def _bits(owner: Schema | Field, flags: dict[str, int]) -> int:
 def _index_flags(schema: Schema) -> int:
     fields = schema.fields.values()
     vectors = [field.vector for field in fields if field.vector]
-    newer_vectors = any(spec.algorithm == SVS or spec.given.get("EPSILON", 0.01) != 0.01 for spec in vectors)
+    newer_vectors = any(
+        spec.algorithm == SVS or spec.asks_for_sq8 or spec.given.get("EPSILON", 0.01) != 0.01 for spec in vectors
+    )
     derived = {
         _STOPWORDS: schema.stopwords is not None,
         _SYNONYMS: schema.synonyms,
@@ -160,8 +162,8 @@ def _save_rule(out: Writer, schema: Schema) -> None:
 def load_definitions(source: Reader, version: int) -> list[Definition]:
     """Read all definitions. Each is checked as FT.CREATE would check it. Raises Malformed."""
     count = source.number()
-    if count and not 23 <= version <= 27:
-        raise Malformed(f"search indexes of version {version}; versions 23 to 27 are supported")
+    if count and not 23 <= version <= 28:
+        raise Malformed(f"search indexes of version {version}; versions 23 to 28 are supported")
     return [_load_index(source, version) for _ in range(count)]
 
 
@@ -238,6 +240,12 @@ def _load_vector(source: Reader, version: int) -> VectorSpec:
         value = source.real() if parameter == "EPSILON" else source.number()
         if parameter and value:
             given[parameter] = value
+    if name == "HNSW" and version >= 28:
+        compression, threshold = _load_choice(source, HNSW_COMPRESSIONS, "compression"), source.number()
+        if compression == "SQ8":
+            given |= {"COMPRESSION": compression, "TRAINING_THRESHOLD": threshold}
+    if name == "HNSW" and version >= 27:
+        source.number()  # RERANK, which is for indexes on disk
     return VectorSpec(name, given)
 
 
@@ -247,7 +255,7 @@ def _vector_layout(algorithm: int, version: int) -> tuple[str, list[str]]:
         return "FLAT", ["", ""] if version < 25 else []
     if algorithm == _HNSW:
         graph = ["M", "EF_CONSTRUCTION", "EF_RUNTIME"]
-        return "HNSW", ["", *graph] if version < 25 else [*graph, "EPSILON", *[""] * (version >= 27)]
+        return "HNSW", ["", *graph] if version < 25 else [*graph, "EPSILON"]
     if algorithm == _SVS:
         return SVS, ["", "GRAPH_MAX_DEGREE", "CONSTRUCTION_WINDOW_SIZE", "", "SEARCH_WINDOW_SIZE", "EPSILON"]
     raise Malformed(f"a search index with the unknown vector algorithm {algorithm}")

@@ -8,5 +8,5 @@ from .options import SeriesOptions
 from .series import Series
 
 module = Module(
-    "timeseries", version="8.10.0", category="timeseries", types=[Series], options=SeriesOptions, services=[LabelIndex]
+    "timeseries", version="8.12.0", category="timeseries", types=[Series], options=SeriesOptions, services=[LabelIndex]
 )

@@ -16,6 +16,7 @@ from shardkv.config import Config
 from shardkv.config.schema import MODIFIABLE
 from shardkv.engine.modules.tables import load_config
 from tests.support.engine_client import EngineClient
+from tests.support.lines import BITMAP
 
 Request = list[bytes]
 
@@ -98,7 +99,7 @@ def _filled(words: Request, place: tuple[int, bytes, bytes, bytes], value: bytes
 def _binary_words() -> dict[str, bytes]:
     kv = EngineClient()
     kv("SET", "s", "v")
-    return {**VECTORS, "<DUMP>": kv.raw("DUMP", "s").partition(b"\r\n")[2][:-2]}
+    return {**VECTORS, "<BITMAP>": BITMAP, "<DUMP>": kv.raw("DUMP", "s").partition(b"\r\n")[2][:-2]}
 
 
 def split(line: str) -> Request:

@@ -170,7 +170,7 @@ class Run:
         counts = [("CLUSTER", "COUNTKEYSINSLOT", key_slot(tag.encode())) for tag in TAGS]
         wait_for(stored, PATIENCE, f"{node} holds {len(keys)} keys")
         assert sorted(node.request("KEYS", "*")) == keys, node
-        reads = [["DEBUG", "DIGEST-VALUE", key] for key in keys]
+        reads = [["DEBUG", "DIGEST-VALUE", key] for key in keys] + [["BLESS", "GET", key] for key in keys]
         for key in keys:
             for template in KINDS[key.partition(":")[0]].reads:
                 reads += self.workload.requests(template, key)

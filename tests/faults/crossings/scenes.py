@@ -177,16 +177,24 @@ def eviction(run):
         node.config["maxmemory"] = limit
     node.request("CONFIG", "SET", "maxmemory", 0, "maxmemory-policy", "noeviction")
     for key in before - set(node.request("KEYS", "*")):
+        assert run.model("BLESS", "GET", key) == [], key
         run.model("DEL", key)
 
 
 @scene
 def expiry(run):
-    """Keys expire without being accessed."""
+    """Keys and set members expire without being accessed."""
     keys = sorted(run.model("KEYS", "*"))
     for key in run.rng.sample(keys, len(keys) // 10):
         run.cluster.primary_of(key).request("PEXPIRE", key, 1)
         run.model("DEL", key)
+    for key in run.model("KEYS", "timed-set:*"):
+        member = min(run.model("SMEMBERS", key))
+        node = run.cluster.primary_of(key)
+        node.request("SPEXPIRE", key, 1, "MEMBERS", 1, member)
+        run.model("SREM", key, member)
+        digest = "DEBUG", "DIGEST-VALUE", key
+        wait_for(lambda node=node, digest=digest: node.request(*digest) == run.model(*digest), PATIENCE)
     run.check()
 
 

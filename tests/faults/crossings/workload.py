@@ -10,6 +10,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from string import Template
 
+from tests.support.lines import requests_in
+
 TAGS = [f"t{number}" for number in range(6)]
 WORDS = ["alpha", "bravo", "delta", "echo", "kilo", "lima"]
 FAR = 4_000_000_000_000
@@ -31,6 +33,13 @@ RULE = (
 KINDS = {
     "string": Kind(("SET $k $n", "APPEND $k $w", "INCRBY $k $n", "SETRANGE $k 1020 $w", "MSET $k $w $o $v")),
     "bits": Kind(("SETBIT $k $n 1", "BITOP OR $o $k $o")),
+    "bitmap": Kind(
+        (
+            "RESTORE $k 0 <bitmap>; SETBIT $k ${n}000 1",
+            "BITOP XOR $o $k $o",
+            "RESTORE $k 0 <bitmap>; BITFIELD $k INCRBY u9 $n 1",
+        )
+    ),
     "hll": Kind(("PFADD $k $w $n", "PFMERGE $o $k")),
     "hash": Kind(
         ("HSET $k title $w tag $v n $n", "HDEL $k tag", "HINCRBY $k n 1", "HPEXPIREAT $k $far FIELDS 1 title"),
@@ -38,7 +47,27 @@ KINDS = {
     ),
     "list": Kind(("RPUSH $k $w $v", "LPOP $k", "LMOVE $k $o LEFT RIGHT", "SORT $k ALPHA STORE $o")),
     "set": Kind(("SADD $k $w $n", "SREM $k $w", "SMOVE $k $o $w", "SUNIONSTORE $o $k $o")),
-    "zset": Kind(("ZINCRBY $k $n $w", "ZPOPMIN $k", "ZUNIONSTORE $o 2 $k $o", "GEOADD $k $n 10 $v")),
+    "timed-set": Kind(
+        (
+            "SADDEX $k PXAT $far MEMBERS 2 $w $v",
+            "SADD $k $w",
+            "SPEXPIREAT $k 4000000000${n}0 MEMBERS 1 $w",
+            "SPERSIST $k MEMBERS 1 $w",
+            "SMOVE $k $o $w",
+            "SUNIONSTORE $o $k $o",
+        ),
+        reads=(f"SPEXPIRETIME $k MEMBERS {len(WORDS)} {' '.join(WORDS)}",),
+    ),
+    "zset": Kind(
+        (
+            "ZINCRBY $k $n $w",
+            "ZPOPMIN $k",
+            "ZUNIONSTORE $o 2 $k $o",
+            "GEOADD $k $n 10 $v",
+            "ZMOVE $k $o MAX COUNT 2",
+            "ZMOVEMEMBER $k $o NX MEMBERS 1 $w",
+        )
+    ),
     "stream": Kind(
         (
             "XADD $k $t-1 f $w; XGROUP CREATE $k g 0",
@@ -63,13 +92,23 @@ KINDS = {
     "bloom": Kind(("BF.MADD $k $w $n",)),
     "cuckoo": Kind(("CF.ADDNX $k $w$n", "CF.DEL $k $w$n")),
     "sketch": Kind(("CMS.INITBYDIM $k 20 3; CMS.INCRBY $k $w $n",)),
+    "small-sketch": Kind(("CMS.INITBYDIM $k 20 3 CELL_SIZE 1; CMS.INCRBY $k $w $n", "CMS.INCRBY $k $w -1")),
     "topk": Kind(("TOPK.RESERVE $k 3 4 2 0.9; TOPK.ADD $k $w $v",)),
     "digest": Kind(("TDIGEST.CREATE $k; TDIGEST.ADD $k $n 1",)),
     "vectors": Kind(("VADD $k VALUES 2 $n 1 $w NOQUANT", "VREM $k $w", 'VSETATTR $k $w {"n":$n}')),
     "suggestions": Kind(("FT.SUGADD $k $w 1 PAYLOAD $v", "FT.SUGDEL $k $w")),
 }
 #: Replacements for every kind.
-GENERIC = ("DEL $k", "UNLINK $k", "RENAME $k $o", "COPY $k $o REPLACE", "PEXPIREAT $k $far", "PERSIST $k")
+GENERIC = (
+    "DEL $k",
+    "UNLINK $k",
+    "RENAME $k $o",
+    "COPY $k $o REPLACE",
+    "PEXPIREAT $k $far",
+    "PERSIST $k",
+    "BLESS SET $k NO-EVICT",
+    "BLESS SET $k NO-EVICT; BLESS CLEAR $o NO-EVICT",
+)
 #: Changes of the state that all shards share.
 DEFINITIONS = (
     "FT.CREATE hashes ON HASH PREFIX 1 hash: SCHEMA title TEXT tag TAG n NUMERIC",
@@ -106,7 +145,7 @@ class Workload:
         word, second = rng.sample(WORDS, 2)
         values = {"k": key, "o": other, "w": word, "v": second, "n": rng.randrange(100), "far": FAR}
         text = Template(template).substitute(values, t=self._time, late=self._time - rng.randrange(300))
-        return [request.split() for request in text.split("; ")]
+        return requests_in(text)
 
     def write(self, tag, *, replaces=True):
         """The requests of a random write to the slot of a tag."""

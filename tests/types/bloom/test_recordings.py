@@ -13,7 +13,10 @@ KNOWN = {
     "cuckoo": [
         Difference("chunks are replicated", request="CF.LOADCHUNK", aspect="stream", accept=lambda want, _: not want)
     ],
-    "cms": [Difference("Redis's expiry cycle happened to run before the request", "expired", aspect="stream|events")],
+    "cms": [
+        Difference("Redis's expiry cycle happened to run before the request", "expired", aspect="stream|events"),
+        Difference("Redis 8.12 takes negative increments", "incrby$", "CMS.INCRBY m a -1|CMS.QUERY m a$"),
+    ],
     "topk": [Difference("items are binary safe", "items with zero bytes", accept=lambda _, have: b"a\0" in have)],
     "tdigest": [
         Difference(

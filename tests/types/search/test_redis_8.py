@@ -74,4 +74,4 @@ def test_a_reducer_reads_only_strings_that_spell_numbers(client, last, total):
 
 def test_the_modules_have_the_version_of_the_server(client):
     versions = {module[1]: module[3] for module in client("MODULE", "LIST")}
-    assert [versions[name] for name in ("search", "ReJSON", "timeseries", "bf")] == [81000] * 4
+    assert [versions[name] for name in ("search", "ReJSON", "timeseries", "bf")] == [81200] * 4

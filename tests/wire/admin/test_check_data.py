@@ -13,6 +13,7 @@ from shardkv.keyspace.slots import key_slot
 from tests.released.released import SixthReleasedNode
 from tests.support import copies
 from tests.support.forks import run_admin
+from tests.support.lines import requests_in
 from tests.support.processes import Node, wait_for
 from tests.support.replication import link_to, replication
 from tests.support.wire import Client
@@ -32,6 +33,11 @@ CASES = {
     "set": ("SADD $ 1 2 3", "SADD $ 4"),
     "hash": ("HSET $ a 1 b 2", "HSET $ a 2 b 1"),
     "field-ttl": (f"HSETEX $ PXAT {FAR} FIELDS 1 a 1", f"HPEXPIREAT $ {FAR + 1} FIELDS 1 a"),
+    "member-ttl": (f"SADDEX $ PXAT {FAR} MEMBERS 1 a", f"SPEXPIREAT $ {FAR + 1} MEMBERS 1 a"),
+    "bitmap": ("RESTORE $ 0 <bitmap>", "SETBIT $ 2 1"),
+    "bitmap-length": ("RESTORE $ 0 <bitmap>", "SETBIT $ 99 0"),
+    "blessing": ("SET $ a; BLESS SET $ NO-EVICT", "BLESS CLEAR $ NO-EVICT"),
+    "cell-size": ("CMS.INITBYDIM $ 9 3 CELL_SIZE 2", "CMS.INCRBY $ a 1"),
     "zset": ("ZADD $ 1 a 2 b", "ZADD $ 2.000001 b"),
     "array": ("ARSET $ 5 a", "ARSET $ 5 b"),
     "hyperloglog": ("PFADD $ a", "PFADD $ b"),
@@ -71,7 +77,7 @@ def check(node, *words):
 
 
 def requests(text, key):
-    return [[key if word == "$" else word for word in request.split()] for request in text.split("; ")]
+    return [[key if word == "$" else word for word in words] for words in requests_in(text)]
 
 
 def change_alone(replica, *changes):

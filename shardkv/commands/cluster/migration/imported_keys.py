@@ -11,7 +11,7 @@ from ....persist.rdb.faults import RdbFault
 from ....persist.rdb.key_batches import KeyBatch, load_keys, store_small_keys
 from ....persist.rdb.payload import dump
 from ....state.context import Context
-from ....state.upgrades import RELEASED_MODULE, require_current_replicas
+from ....state.upgrades import RELEASED_MODULE, require_current_replicas, require_replicas_for
 
 
 def store_batches(ctx: Context, payloads: list[bytes], slots: int) -> None:
@@ -43,6 +43,7 @@ def _check(ctx: Context, batch: KeyBatch, slots: int) -> None:
     if bitmap_of((*batch.slots, *map(key_slot, batch.others))) & ~slots:
         raise ReplyError("ERR a key of a slot that is not being imported")
     for value, _ in batch.others.values():
+        require_replicas_for(ctx, value)
         if is_extended(value) or (type(value) not in ENCODERS and value.type_name != RELEASED_MODULE):
             require_current_replicas(ctx, f"this kind of {value.type_name} value")
 

@@ -252,6 +252,8 @@ def _store(ctx: Context, slots: int, word: bytes, rest: list[bytes]) -> None:
             number, name, ttl, payload = rest[at : at + 4]
             if not slots >> key_slot(name) & 1:
                 raise ReplyError("ERR the key's slot is not being imported")
+            if name in ctx.database(parse_int(number)).blessed:  # The payload says whether it still is.
+                _inside(ctx, number, [b"DEL", name])
             _inside(ctx, number, [b"RESTORE", name, ttl, payload, b"REPLACE", b"ABSTTL"])
     elif word == b"DEL" and len(rest) % 2 == 0:
         for at in range(0, len(rest), 2):

@@ -127,6 +127,7 @@ def _stats(ctx: Context, facts: Facts) -> Fields:
         ("expired_time_cap_reached_count", stats.expire_time_cap_reached),
         ("expire_cycle_cpu_milliseconds", int(stats.expire_cycle_cpu_ms)),
         ("evicted_keys", stats.evicted),
+        ("blessed_keys", sum(len(database.blessed) for database in ctx.keys.databases.opened)),
         ("evicted_clients", stats.evicted_clients),
         ("evicted_scripts", ctx.scripts.cache.evicted),
         ("total_eviction_exceeded_time", exceeded),

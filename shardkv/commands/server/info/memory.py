@@ -171,6 +171,7 @@ def memory_report(ctx: Context) -> dict[bytes, Any]:
                 b"overhead.hashtable.main": database.tally.table_bytes,
                 b"overhead.hashtable.expires": 0,  # a key's time is in its entry
                 b"overhead.hashtable.slot-to-keys": 0,  # keys are stored by slot, so there is no index
+                **({b"overhead.hashtable.blessed": database.blessed.memory} if database.blessed else {}),
             }
     found |= {
         b"overhead.total": shown["used_memory_overhead"],

@@ -29,7 +29,7 @@ from ....commands.keys.links import linked_keys
 from ....declaration.flags import KeyUse
 from ....keyspace.slots import SLOT_COUNT, key_slot
 from ....persist.rdb.packing import Packing
-from ....persist.rdb.payload import dump_packed, sealed
+from ....persist.rdb.payload import dump_packed, sealed, with_blessing
 from ....persist.rdb.writer import write_keys
 
 if TYPE_CHECKING:
@@ -184,6 +184,8 @@ class OutgoingSlots:
             if table.objects:
                 table.scan_objects(cursor, large)
             cursor = table.scan(cursor, small)
+            if blessed := database.blessed.by_slot.get(slot):  # A batch has no blessings.
+                large += sorted(blessed.intersection(small).difference(large))
             if large:
                 objects = set(large)
                 small = [key for key in small if key not in objects]
@@ -214,6 +216,8 @@ class OutgoingSlots:
             self._queue((b"DEL",), number, key)
         else:
             payload = dump_packed(value, self._packing, key, whole=True)
+            if key in database.blessed:
+                payload = with_blessing(payload)
             self._queue((b"RESTORE",), number, key, b"%d" % (database.expiry(key) or 0), payload)
             self._note_sent(database, [key])
 

@@ -25,6 +25,7 @@ from ....resp.reply_cutter import elements, text_of
 from ....state.session import Session
 from ....state.sharding.ledger import unpack
 from ....state.sharding.ways import is_for_all_shards, uses_patterns
+from ..blessed_scan import join_pages
 from .coordinator import Transaction
 from .host import Waits
 from .messages import BYTES_MAX, EXPORT, GATHER, INSTALL, MERGE, Step, Words
@@ -282,25 +283,37 @@ def _move_element(transaction: Transaction, call: Call) -> StepPlan:
 
 
 def _move_member(transaction: Transaction, call: Call) -> StepPlan:
-    """Run SMOVE as an SREM on one shard and an SADD on another."""
+    """Run SMOVE as an SREM on one shard and an SADD or SADDEX on another."""
     _, source, target, member = call.words
+    named = b"MEMBERS", b"1", member
     source_anchor, target_anchor = transaction.places[source], transaction.places[target]
     probes = [
         (source_anchor, call.make_other_step("type", source)),
         (source_anchor, call.make_other_step("sismember", source, member)),
+        (source_anchor, call.make_other_step("spexpiretime", source, *named)),
+        (target_anchor, call.make_other_step("type", target)),
+        (target_anchor, call.make_other_step("spexpiretime", target, *named)),
     ]
-    source_type, found, kind = yield from transaction.run(
-        [*probes, (target_anchor, call.make_other_step("type", target))], writes=False
-    )
+    source_type, found, source_time, kind, target_time = yield from transaction.run(probes, writes=False)
     if source_type != b"+none\r\n" and not {source_type, kind} <= {b"+set\r\n", b"+none\r\n"}:
         return _WRONG_TYPE
-    if found == b":1\r\n":
-        moves = [
-            (source_anchor, call.make_other_step("srem", source, member)),
-            (target_anchor, call.make_other_step("sadd", target, member)),
-        ]
-        return first_error((yield from transaction.run(moves, writes=True))) or found
-    return found
+    if found != b":1\r\n":
+        return found
+    moves = [(source_anchor, call.make_other_step("srem", source, member))]
+    if (expiry := _expiry_option(source_time)) or _expiry_option(target_time):
+        # During an upgrade the target may refuse this, and then the member must stay in the source.
+        add = call.make_other_step("saddex", target, *expiry, *named)
+        if error := first_error((yield from transaction.run([(target_anchor, add)], writes=True))):
+            return error
+    else:
+        moves.append((target_anchor, call.make_other_step("sadd", target, member)))
+    return first_error((yield from transaction.run(moves, writes=True))) or found
+
+
+def _expiry_option(reply: bytes) -> Words:
+    """PXAT with the time in a reply of SPEXPIRETIME, if it has one. A shard before 0.9.0 replies with an error."""
+    at = reply.removeprefix(b"*1\r\n:").rstrip()
+    return [b"PXAT", at] if at.isdigit() else []
 
 
 # ---- streams
@@ -450,6 +463,10 @@ def _scan(transaction: Transaction, call: Call) -> StepPlan:
     return join_array([encode(cursor, False), join_array(found)])
 
 
+def _scan_blessed(transaction: Transaction, call: Call) -> StepPlan:
+    return join_pages((yield from _run_on_all_shards(transaction, call)))
+
+
 _PLANS: Final[dict[str, Callable[[Transaction, Call], StepPlan]]] = {
     **dict.fromkeys(("lmove", "blmove", "rpoplpush", "brpoplpush"), _move_element),
     **dict.fromkeys(("xread", "xreadgroup"), _read_streams),
@@ -460,4 +477,5 @@ _PLANS: Final[dict[str, Callable[[Transaction, Call], StepPlan]]] = {
     "keys": _list_all,
     "randomkey": _pick_random_key,
     "scan": _scan,
+    "bless|scan": _scan_blessed,
 }

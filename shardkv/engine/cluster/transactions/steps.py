@@ -11,16 +11,22 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import msgpack
 
+from ....commands.hashes.expired_fields import without_expired
 from ....commands.keys.links import linked_keys
 from ....config.quoting import to_text
 from ....errors import FAULTS, ReplyError
+from ....keyspace.blessings import bless_request
 from ....persist.rdb.faults import RdbFault, SaveError
-from ....persist.rdb.payload import dump, load, unsealed
+from ....persist.rdb.payload import dump, load, split_blessing, unsealed, with_blessing
 from ....resp.encoder import OK_BYTES, encode, encode_error
 from ....resp.replies import NO_REPLY
 from ....state.faults import log_fault
+from ....state.keys.expiration import note_expiry
 from ....state.session import STEPS, Session
 from ....state.sharding.sharding import Gathering
+from ....state.upgrades import require_replicas_for, require_replicas_of_8_12
+from ....values.timed import TimedCollection
+from ....values.timed_sets import TimedSet
 from .messages import BYTES_MAX, EXPORT, GATHER, INPUT, INSTALL, MERGE, Step, Words
 
 if TYPE_CHECKING:
@@ -28,7 +34,7 @@ if TYPE_CHECKING:
     from ....keyspace.database import Database
     from ....state.context import Context
 
-#: A key's database, its name, its DUMP (None if it does not exist) and its expiry.
+#: A key's database, its name, its DUMP with its blessing (None if it does not exist) and its expiry.
 Copy: TypeAlias = tuple[int, bytes, bytes | None, int | None]
 
 TOO_LARGE: Final = (
@@ -138,34 +144,47 @@ class Steps:
         value = database.get(key)
         if value is None:
             return database.index, key, None, None
-        return database.index, key, dump(value, self._ctx.config, key, whole=True), database.expiry(key)
+        payload = dump(value, self._ctx.config, key, whole=True)
+        return database.index, key, with_blessing(payload) if key in database.blessed else payload, database.expiry(key)
 
     def _export(self, keys: Words) -> bytes:
         ctx = self._ctx
         ctx.command = ctx.commands.names.table["dump"]
         for key in keys:
-            if linked_keys(ctx.lookup_read(key)):  # the lookup deletes an expired key
+            if linked_keys(value := ctx.lookup_read(key)):  # the lookup deletes an expired key
                 raise ReplyError("CROSSSLOT A key that refers to other keys cannot be used with keys of another shard")
+            if type(value) is TimedSet:  # Otherwise reading the copy would change it.
+                without_expired(ctx, key, value, None)
         copies = [self._copy(ctx.db, key) for key in keys]
         if sum(len(copy[2] or b"") for copy in copies) > BYTES_MAX:
             raise ReplyError(TOO_LARGE)
         packed: bytes = msgpack.packb(copies)
         return packed
 
-    def _load_value(self, payload: bytes) -> Any:
+    def _load_value(self, payload: bytes | None) -> tuple[Any, bool]:
+        """The value of a copy, and whether its key is blessed."""
+        if payload is None:
+            return None, False
+        payload, is_blessed = split_blessing(payload)
         opened = unsealed(payload)
         if opened is None:
             raise ReplyError("ERR DUMP payload version or checksum are wrong")
-        return load(*opened, self._ctx.config)
+        return load(*opened, self._ctx.config), is_blessed
 
     def _merge(self, calls: Sequence[tuple[str, Words]], copies: Sequence[Copy]) -> bytes:
         """Run commands with copies of foreign keys. Returns the replies, and the copies that the commands have
         changed."""
         ctx, database = self._ctx, self._ctx.db
         observers, propagation = ctx.observers, ctx.replication.propagation
-        copied = {key: (payload and self._load_value(payload), at) for _, key, payload, at in copies}
+        copied = {key: (*self._load_value(payload), at) for _, key, payload, at in copies}
+        if any(command and command.is_write for command in (ctx.commands.names.table.get(name) for name, _ in calls)):
+            for value, is_blessed, _ in copied.values():
+                require_replicas_for(ctx, value)
+                if is_blessed:
+                    require_replicas_of_8_12(ctx, "BLESS")
+        had_blessings = any(each.blessed for each in ctx.keys.databases.opened)
         # This node may have hidden keys of the same names, in a slot that is arriving or has left.
-        hidden = {key: (database.get(key), database.expiry(key)) for key in copied}
+        hidden = {key: (database.get(key), key in database.blessed, database.expiry(key)) for key in copied}
         changed: dict[tuple[Database, bytes], None] = {}
         migration, pending = observers.migration, len(propagation.pending)
 
@@ -190,7 +209,7 @@ class Steps:
             if copy[0] == database.index and copy[1] in copied:
                 foreign.append(copy)
             else:
-                self._propagate(copy)
+                self._propagate(copy, may_be_blessed=had_blessings)
         packed: bytes = msgpack.packb((replies, foreign))
         return packed
 
@@ -201,26 +220,39 @@ class Steps:
         ctx.command = ctx.commands.names.table["restore"]
         for copy in copies:
             _, key, payload, at = copy
+            (value, is_blessed), was_blessed = self._load_value(payload), key in ctx.db.blessed
             ctx.delete(key, None)
-            if payload is not None:
-                ctx.create(key, self._load_value(payload))
+            if value is not None:
+                ctx.create(key, value)
                 ctx.expire_at(key, at)
+            if is_blessed:
+                ctx.db.blessed.add(key)
             ctx.touch(key, None)
-            self._propagate(copy)
+            self._propagate(copy, may_be_blessed=was_blessed)
         return OK_BYTES
 
-    def _propagate(self, copy: Copy) -> None:
+    def _propagate(self, copy: Copy, *, may_be_blessed: bool) -> None:
+        """``may_be_blessed``: a replica may have a blessing for the key, which RESTORE alone would keep."""
         index, key, payload, at = copy
-        words = [b"DEL", key]
+        propagation, database = self._ctx.replication.propagation, self._ctx.keys.databases.open(index)
+        if payload is None or may_be_blessed:
+            propagation.add(database, [b"DEL", key])
         if payload is not None:
-            words = [b"RESTORE", key, b"%d" % (at or 0), payload, b"REPLACE", b"ABSTTL"]
-        self._ctx.replication.propagation.add(self._ctx.keys.databases.open(index), words)
+            payload, is_blessed = split_blessing(payload)
+            propagation.add(database, [b"RESTORE", key, b"%d" % (at or 0), payload, b"REPLACE", b"ABSTTL"])
+            if is_blessed:
+                propagation.add(database, bless_request(key))
 
 
-def _put_all(database: Database, values: dict[bytes, tuple[Any, int | None]]) -> None:
+def _put_all(database: Database, values: dict[bytes, tuple[Any, bool, int | None]]) -> None:
     """Set or remove keys without notifying any observer."""
-    for key, (value, at) in values.items():
+    for key, (value, is_blessed, at) in values.items():
         database.remove(key)
         if value is not None:
             database.put(key, value)
             database.expire_at(key, at)
+            database.note_extended(key)
+        if isinstance(value, TimedCollection):
+            note_expiry(database, key, value)
+        if is_blessed:
+            database.blessed.add(key)

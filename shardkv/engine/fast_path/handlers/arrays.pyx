@@ -219,9 +219,9 @@ cdef int arlastitems(FastPath fast_path, Request *request) except -1:
     cdef bint backwards = request.count == 4 and is_word(&request.word[3], b"REV", 3)
     if not is_array(request) or request.count != 3 + backwards or not parse_index(request, 2, &count):
         return FALLBACK
-    count = min(count, field_int(request.value, COUNT))
     cursor = cursor_of(request.value)
     length = length_of(request.value)
+    count = min(count, max(length, cursor))
     if not 0 < count <= ELEMENTS_MOST or cursor < 0 or length < 0:
         return FALLBACK
     add_reply_number(fast_path, c"*", count)

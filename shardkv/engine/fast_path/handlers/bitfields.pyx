@@ -185,7 +185,7 @@ cdef int write_fields(FastPath fast_path, Request *request, Summary *summary) ex
 
 cdef int bitfield(FastPath fast_path, Request *request) except -1:
     cdef Summary summary
-    if not summarize(request, &summary):
+    if not summarize(request, &summary) or (summary.needed and fast_path.makes_bitmaps):
         return FALLBACK
     return write_fields(fast_path, request, &summary) if summary.needed else read_fields(fast_path, request, &summary)
 

@@ -41,7 +41,7 @@ cdef int setbit(FastPath fast_path, Request *request) except -1:
     wanted = request.word[3].text[0] - c"0"
     if request.value == NULL or not 0 <= wanted <= 1 or not PyByteArray_CheckExact(<object>request.value):
         return FALLBACK
-    if offset >> 3 >= PyByteArray_GET_SIZE(<object>request.value):
+    if offset >> 3 >= PyByteArray_GET_SIZE(<object>request.value) or fast_path.makes_bitmaps:
         return FALLBACK
     text = PyByteArray_AS_STRING(request.value) + (offset >> 3)
     mark = <char>(1 << (7 - (offset & 7)))
@@ -107,7 +107,7 @@ cdef int bitop(FastPath fast_path, Request *request) except -1:
         operation = c"~"
     else:
         return FALLBACK
-    if count > BITOP_SOURCES_MOST + 1 or fast_path.reports_changes:
+    if count > BITOP_SOURCES_MOST + 1 or fast_path.reports_changes or fast_path.makes_bitmaps:
         return FALLBACK
     clear_requests(keys, count)
     try:

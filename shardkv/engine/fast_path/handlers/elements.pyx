@@ -1,7 +1,8 @@
 """What the handlers of lists, sets, sorted sets and hashes share.
 
-A *family* is a data type with all its encodings: AS_LIST, AS_SET, AS_ZSET or AS_HASH. A handler changes a collection
-within its encoding. A change of encoding is left to the Python command.
+A *family* is a data type with all its encodings: AS_LIST, AS_SET, AS_ZSET or AS_HASH. Sets with expiry times are
+the family AS_TIMED_SET. A handler changes a collection within its encoding.
+A change of encoding is left to the Python command.
 """
 
 from libc.stdint cimport int64_t
@@ -22,6 +23,7 @@ from ....values.packs import Collection
 from ....values.pages cimport resize_block
 from ....values.quicklist import Quicklist
 from ....values.sets import SetValue
+from ....values.timed_sets import TimedSet
 from ....values.zsets import ZSetValue
 from ..borrowed cimport type_of
 from ..keyspace cimport count_hit, first_key, record_access
@@ -35,11 +37,12 @@ cdef enum:
     PREFETCHED = 2048  #: The most bytes of a compact collection that are prefetched.
     COMPARED = 64  #: The most words that ``are_distinct`` compares with each other.
 
-cdef PyObject *CLASSES[AS_TIMED_HASH + 1]
+cdef PyObject *CLASSES[AS_TIMED_SET + 1]
 CLASSES[<int>AS_LIST] = <PyObject *>ListValue
 CLASSES[<int>AS_SET] = CLASSES[<int>AS_INTSET] = <PyObject *>SetValue
 CLASSES[<int>AS_ZSET] = <PyObject *>ZSetValue
 CLASSES[<int>AS_HASH] = CLASSES[<int>AS_RECORD] = CLASSES[<int>AS_TIMED_HASH] = <PyObject *>HashValue
+CLASSES[<int>AS_TIMED_SET] = <PyObject *>TimedSet
 cdef ObjectField DATA = object_field(Collection, b"_data", b"Any")
 cdef IntField COUNT = int_field(Quicklist, b"count", b"int")
 cdef long SPARSE = random_picks.SPARSE

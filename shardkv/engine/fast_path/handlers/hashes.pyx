@@ -35,7 +35,7 @@ cdef bint has_no_expired_field(FastPath fast_path, OpenCollection *opened) noexc
     """Whether it is certain that no field of the hash has expired."""
     if is_large(opened):
         return field_get(opened.value, TIMES) == Py_None
-    cdef int64_t soonest = soonest_time(opened.compact.start) if opened.kind == AS_TIMED_HASH else 0
+    cdef int64_t soonest = soonest_time(opened.kind, opened.compact.start) if opened.kind == AS_TIMED_HASH else 0
     return not soonest or soonest >= fast_path.now
 
 

@@ -30,7 +30,7 @@ cdef DictField HIDDEN = dict_field(Database, b"hidden", b"dict[int, None]")
 cdef dict TYPES = {
     packs.LIST: b"+list\r\n",
     packs.ZSET: b"+zset\r\n",
-    **dict.fromkeys((packs.SET, packs.INTSET), b"+set\r\n"),
+    **dict.fromkeys((packs.SET, packs.INTSET, packs.TIMED_SET), b"+set\r\n"),
     **dict.fromkeys((packs.HASH, packs.RECORD, packs.TIMED_HASH), b"+hash\r\n"),
 }
 

@@ -86,6 +86,8 @@ cdef int duplicate(FastPath fast_path, Request *request, bint replace) except -1
         if target.value != NULL:
             if not replace or not is_short_string(&target) or <object>target.key == <object>request.key:
                 return FALLBACK
+        if fast_path.is_blessed(request) or fast_path.is_blessed(&target):
+            return FALLBACK
         fast_path.put(&target, value)
         if request.has_expiry:
             fast_path.expire_at(&target, expires_at)

@@ -4,7 +4,9 @@ from libc.stdint cimport int64_t
 
 from ....keyspace.table.compact cimport AS_OBJECT
 from ....values.compact_buckets cimport AS_TRUE, CompactBuckets, Text
-from ....values.pack_format cimport AS_INTSET, AS_SET, add_number, is_integer, pack_end
+from ....values.pack_format cimport (
+    AS_INTSET, AS_SET, AS_TIMED_SET, add_number, is_integer, pack_end, soonest_time, width_of,
+)
 from ..borrowed cimport Py_XDECREF
 from ..core cimport FastPath
 from .elements cimport (
@@ -17,13 +19,24 @@ from ..output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_rep
 from ..requests cimport Request, Word, word
 
 
+cdef inline int family_of(FastPath fast_path, Request *request) noexcept:
+    """The family as which to open an existing key. A set with expiry times opens only if it is compact, and none of its
+    members has expired."""
+    cdef OpenCollection opened
+    if request.entry.kind != AS_TIMED_SET and request.entry.kind != AS_OBJECT:
+        return AS_SET
+    if not open_collection(request, AS_TIMED_SET, &opened) or is_large(&opened):
+        return AS_SET
+    return AS_SET if 0 < soonest_time(AS_TIMED_SET, opened.compact.start) < fast_path.now else AS_TIMED_SET
+
+
 # ---- reading
 
 cdef int sismember(FastPath fast_path, Request *request) except -1:
     cdef OpenCollection opened
     if request.value == NULL:
         return count_miss(fast_path) and add_reply_integer(fast_path, 0)
-    if not open_collection(request, AS_SET, &opened):
+    if not open_collection(request, family_of(fast_path, request), &opened):
         return FALLBACK
     add_reply_integer(fast_path, find_key(&opened, &request.word[2], NULL))
     return count_hit(fast_path, request)
@@ -32,7 +45,7 @@ cdef int sismember(FastPath fast_path, Request *request) except -1:
 cdef int smismember(FastPath fast_path, Request *request) except -1:
     cdef OpenCollection opened
     cdef int i
-    if request.value == NULL or not open_collection(request, AS_SET, &opened):
+    if request.value == NULL or not open_collection(request, family_of(fast_path, request), &opened):
         return FALLBACK
     add_reply_number(fast_path, c"*", request.count - 2)
     for i in range(2, request.count):
@@ -45,7 +58,7 @@ cdef int scard(FastPath fast_path, Request *request) except -1:
     if request.value == NULL:
         return count_miss(fast_path) and add_reply_integer(fast_path, 0)
     return (
-        open_collection(request, AS_SET, &opened)
+        open_collection(request, family_of(fast_path, request), &opened)
         and count_hit(fast_path, request)
         and add_reply_integer(fast_path, count_of(&opened))
     )
@@ -55,7 +68,7 @@ cdef int smembers(FastPath fast_path, Request *request) except -1:
     cdef OpenCollection opened
     if request.value == NULL:
         return count_miss(fast_path) and add_reply_number(fast_path, c"~" if fast_path.resp3 else c"*", 0)
-    if not open_collection(request, AS_SET, &opened):
+    if not open_collection(request, family_of(fast_path, request), &opened):
         return FALLBACK
     cdef double started = begin_call(fast_path, count_of(&opened))
     add_reply_number(fast_path, c"~" if fast_path.resp3 else c"*", count_of(&opened))
@@ -67,7 +80,7 @@ cdef int srandmember(FastPath fast_path, Request *request) except -1:
     cdef OpenCollection opened
     return (
         request.value != NULL
-        and open_collection(request, AS_SET, &opened)
+        and open_collection(request, family_of(fast_path, request), &opened)
         and add_reply_random(fast_path, request, &opened)
     )
 
@@ -100,6 +113,7 @@ cdef bint add_member(OpenCollection *opened, Word *member) except -1:
     """Add a member, and return whether it is new."""
     cdef int64_t number
     cdef Py_ssize_t before
+    cdef Word[2] row
     if is_large(opened):
         before = (<CompactBuckets>opened.data).count
         (<CompactBuckets>opened.data).store(as_text(member), AS_TRUE, Text(b"", 0))
@@ -108,7 +122,8 @@ cdef bint add_member(OpenCollection *opened, Word *member) except -1:
         return is_integer(member.text, member.size, &number) and add_number(&opened.compact, number)
     if find_key(opened, member, NULL):
         return False
-    insert_words(&opened.compact, pack_end(opened.compact.start), member, 1, False)
+    row[0], row[1] = member[0], word(b"0", 1)  # A row of AS_TIMED_SET has a time.
+    insert_words(&opened.compact, pack_end(opened.compact.start), row, width_of(opened.kind), False)
     return True
 
 
@@ -118,7 +133,7 @@ cdef int sadd(FastPath fast_path, Request *request) except -1:
     cdef int64_t number
     cdef int i, kind, added = 0, count = request.count - 2
     if request.value != NULL:
-        if not open_to_edit(request, AS_SET, &opened) or not can_take(fast_path, &opened, members, count):
+        if not open_to_edit(request, family_of(fast_path, request), &opened) or not can_take(fast_path, &opened, members, count):
             return FALLBACK
     else:  # A new set gets its encoding as in ``SetValue.of``.
         kind = (
@@ -142,7 +157,7 @@ cdef int srem(FastPath fast_path, Request *request) except -1:
     cdef OpenCollection opened
     if request.value == NULL:
         return add_reply_integer(fast_path, 0)
-    return open_to_edit(request, AS_SET, &opened) and remove_keys(fast_path, request, &opened)
+    return open_to_edit(request, family_of(fast_path, request), &opened) and remove_keys(fast_path, request, &opened)
 
 
 cdef int smove(FastPath fast_path, Request *request) except -1:

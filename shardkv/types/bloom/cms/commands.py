@@ -11,13 +11,15 @@ from ....declaration.grammar import double, integer, key, maybe
 from ....module import Context, ReplyError
 from ....resp.numbers import parse_int_or
 from ....resp.replies import OK, Reply
+from ....state.upgrades import require_replicas_of_8_12
 from .. import requests
 from ..declaration import INCREMENTS, ITEMS, READ_KEY, WRITE_KEY, command
 from ..limits import MAX_COUNT, MAX_DEPTH, MAX_UINT32
 from ..requests import required
-from .value import COUNTER_BYTES, CountMinSketch
+from .value import COUNTER_BYTES, TYPECODES, CountMinSketch, new_sketch
 
 _MISSING: Final = "CMS: key does not exist"
+_CELL_SIZE: Final = maybe(integer("cell-size", token="CELL_SIZE"))
 
 
 def _read(ctx: Context, name: bytes) -> CountMinSketch:
@@ -29,13 +31,25 @@ def _check_absent(ctx: Context, name: bytes) -> None:
         raise ReplyError("CMS: key already exists")
 
 
-def _create(ctx: Context, name: bytes, width: int, depth: int) -> Reply:
+def _cell_size(ctx: Context, options: list[bytes]) -> int:
+    if not options:
+        return COUNTER_BYTES
+    if len(options) != 2 or options[0].upper() != b"CELL_SIZE":
+        raise ctx.command.arity_error()
+    error = "CMS: CELL_SIZE must be 1, 2, 4 or 8"
+    if (size := parse_int_or(options[1], error)) not in TYPECODES:
+        raise ReplyError(error)
+    require_replicas_of_8_12(ctx, "CELL_SIZE")
+    return size
+
+
+def _create(ctx: Context, name: bytes, width: int, depth: int, cell_size: int) -> Reply:
     if not 0 < width * depth <= MAX_COUNT:
         raise ReplyError("CMS: invalid init arguments")
-    requests.check_size(ctx, "CMS: Insufficient memory to create the key", COUNTER_BYTES * width * depth)
+    requests.check_size(ctx, "CMS: Insufficient memory to create the key", cell_size * width * depth)
     if depth > MAX_DEPTH:
         raise ReplyError(f"CMS: invalid depth: the maximum is {MAX_DEPTH}")
-    return requests.store(ctx, name, CountMinSketch(width, depth))
+    return requests.store(ctx, name, new_sketch(width, depth, cell_size))
 
 
 def _fraction(word: bytes, error: str) -> float:
@@ -50,36 +64,47 @@ def _single(number: float) -> float:
     return array("f", [number])[0]
 
 
-@command("CMS.INITBYDIM", WRITE_KEY, integer("width"), integer("depth"), complexity="O(N)")
+@command("CMS.INITBYDIM", WRITE_KEY, integer("width"), integer("depth"), _CELL_SIZE, complexity="O(N)")
 def initbydim(ctx: Context, words: list[bytes]) -> Reply:
     """Creates a count-min sketch with the given counters per row and number of rows."""
+    cell_size = _cell_size(ctx, words[4:])
     _check_absent(ctx, words[1])
     width = parse_int_or(words[2], "CMS: invalid width", least=1)
-    return _create(ctx, words[1], width, parse_int_or(words[3], "CMS: invalid depth", least=1))
+    return _create(ctx, words[1], width, parse_int_or(words[3], "CMS: invalid depth", least=1), cell_size)
 
 
-@command("CMS.INITBYPROB", WRITE_KEY, double("error"), double("probability"), complexity="O(N)")
+@command("CMS.INITBYPROB", WRITE_KEY, double("error"), double("probability"), _CELL_SIZE, complexity="O(N)")
 def initbyprob(ctx: Context, words: list[bytes]) -> Reply:
     """Creates a count-min sketch that overestimates by more than a share of the total only with this probability."""
+    cell_size = _cell_size(ctx, words[4:])
     _check_absent(ctx, words[1])
     error = _fraction(words[2], "CMS: invalid overestimation value")
     probability = _fraction(words[3], "CMS: invalid prob value")
     depth = ceil(_single(_single(log10(_single(probability) or probability)) / _single(log10(0.5))))
-    return _create(ctx, words[1], ceil(min(2 / error, MAX_COUNT)), depth)
+    return _create(ctx, words[1], ceil(min(2 / error, MAX_COUNT)), depth, cell_size)
 
 
 @command("CMS.INCRBY", WRITE_KEY, INCREMENTS, complexity="O(N)")
 def incrby(ctx: Context, words: list[bytes]) -> Reply:
-    """Increases the counts of items in a count-min sketch. Returns their new estimates."""
+    """Increases or decreases the counts of items in a count-min sketch. Returns their new estimates."""
     if len(words) % 2:
         raise ctx.command.arity_error()
     sketch = ctx.edit(words[1], CountMinSketch) or _read(ctx, words[1])  # Redis counts a missing key as a miss
     increments = [parse_int_or(word, "CMS: Cannot parse number") for word in words[3::2]]
     if min(increments) < 0:
-        raise ReplyError("CMS: Number cannot be negative")
-    counts = [sketch.add(item, increment) for item, increment in zip(words[2::2], increments, strict=True)]
+        require_replicas_of_8_12(ctx, "negative increments")
+    counts = [_add(sketch, item, increment) for item, increment in zip(words[2::2], increments, strict=True)]
     ctx.touch(words[1], None)
-    return [ReplyError("CMS: INCRBY overflow") if count == MAX_UINT32 else count for count in counts]
+    return counts
+
+
+def _add(sketch: CountMinSketch, item: bytes, increment: int) -> Reply:
+    if increment >= 0 and sketch.cell_size == COUNTER_BYTES:  # AOFs and older replicas rely on the saturation.
+        if (estimate := sketch.add(item, increment)) < MAX_UINT32:
+            return estimate
+    elif (count := sketch.change(item, increment)) is not None:
+        return count
+    return ReplyError("CMS: INCRBY underflow" if increment < 0 else "CMS: INCRBY overflow")
 
 
 @command("CMS.QUERY", READ_KEY, ITEMS, complexity="O(N)")
@@ -116,6 +141,8 @@ def merge(ctx: Context, words: list[bytes]) -> Reply:
     sources = [_read(ctx, name) for name in names]
     if any((source.width, source.depth) != (target.width, target.depth) for source in sources):
         raise ReplyError("CMS: width/depth is not equal")
+    if any(source.cell_size != target.cell_size for source in sources):
+        raise ReplyError("CMS: cell size is not equal")
     if not target.merge(sources, weights):
         raise ReplyError("CMS: MERGE overflow")
     ctx.touch(words[1], None)
@@ -124,7 +151,8 @@ def merge(ctx: Context, words: list[bytes]) -> Reply:
 
 @command("CMS.INFO", READ_KEY)
 def info(ctx: Context, words: list[bytes]) -> Reply:
-    """Returns the width, depth and total count of a count-min sketch."""
+    """Returns the width, depth and total count of a count-min sketch, and its cell size unless that is 4."""
     sketch = _read(ctx, words[1])
     total = sketch.total if sketch.total <= MAX_COUNT else sketch.total - 2**64  # integer replies are signed
-    return requests.info_reply({"width": sketch.width, "depth": sketch.depth, "count": total})
+    size = {} if sketch.cell_size == COUNTER_BYTES else {"cell_size": sketch.cell_size}
+    return requests.info_reply({"width": sketch.width, "depth": sketch.depth, "count": total, **size})

@@ -119,7 +119,8 @@ def merge(ctx: Context, words: list[bytes]) -> Reply:
     for source in sources:
         merged.compress()
         merged.add(source.centroids())
-    ctx.delete(words[1], None)  # as in Redis, the result is a new key
+    if words[1] not in ctx.db.blessed:
+        ctx.delete(words[1], None)  # as in Redis, the result is a new key
     return requests.store(ctx, words[1], merged)
 
 

@@ -5,6 +5,7 @@ Replicas and the AOF get the forms that end in IFNX or IFX, which succeed if the
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from functools import wraps
 from typing import TYPE_CHECKING, Final
 
@@ -14,6 +15,7 @@ from shardkv.module import OK, Context, ReplyError
 from shardkv.resp.replies import Reply, SetReply
 from shardkv.state.modules.steps import CHECKPOINT
 
+from ....state.upgrades import require_replicas_of_8_12
 from ..arguments import Arguments, Steps, shown, simple
 from ..declaration import GROWS, READS, WRITES, command
 from ..service import UNKNOWN_INDEX, Indexes, check_rights, open_index
@@ -21,6 +23,7 @@ from .cluster import Body, on_all_nodes
 
 if TYPE_CHECKING:
     from ..index import Index
+    from ..schema import Field
 
 _INDEX: Final = value("index")
 _ALIAS: Final = value("alias")
@@ -69,6 +72,15 @@ def _after_pending_writes(body: Body) -> Body:
     return wraps(body)(lambda ctx, words: ctx.run_steps(steps(ctx, words)))
 
 
+def _check_compression(ctx: Context, fields: Iterable[Field]) -> None:
+    """Warn that SQ8 has no effect on these new fields. Raises ReplyError if a replica does not know the parameter."""
+    for spec in (field.vector for field in fields):
+        if spec is not None and spec.algorithm == "HNSW" and "COMPRESSION" in spec.given:
+            require_replicas_of_8_12(ctx, "COMPRESSION for HNSW")
+            if spec.asks_for_sq8:
+                ctx.log("warning", "COMPRESSION SQ8 has no effect: the vectors of the index keep their full size")
+
+
 def _done(ctx: Context, *words: bytes) -> Reply:
     ctx.propagate()
     ctx.replicate(*words)
@@ -94,6 +106,7 @@ def create(ctx: Context, words: list[bytes]) -> Reply:
     if not (ctx.applying_stream or _is_lenient(ctx)):
         check_names(schema.fields.values())
     check_rights(ctx, schema, write=schema.temporary is not None)  # a temporary index takes its documents with it
+    _check_compression(ctx, schema.fields.values())
     indexes.create(schema)
     ctx.sharding.revisions.count(Kind.INDEX, schema.name)
     first, *additions = requests_of(schema)
@@ -125,6 +138,7 @@ def alter(ctx: Context, words: list[bytes]) -> Reply:
         check_names(field for name, field in fields.items() if name not in index.schema.fields)
     if not _is_lenient(ctx):
         check_widening(index.schema, fields)
+    _check_compression(ctx, (field for name, field in fields.items() if name not in index.schema.fields))
     if len(fields) > len(index.schema.fields):
         index.schema.fields = fields
         ctx.sharding.revisions.count(Kind.INDEX, index.schema.name)

@@ -12,6 +12,7 @@ from .elements import ELEMENTS, METRICS, element_size
 
 SVS: Final = "SVS-VAMANA"
 COMPRESSIONS: Final = ("NO_COMPRESSION", "LVQ8", "LVQ4", "LVQ4x4", "LVQ4x8", "LeanVec4x8", "LeanVec8x8")
+HNSW_COMPRESSIONS: Final = ("NO_COMPRESSION", "SQ8")
 _LARGEST: Final = (1 << 63) - 1
 
 
@@ -40,6 +41,8 @@ _PARAMETERS: Final = {
         "EF_CONSTRUCTION": _Parameter("efConstruction", 200),
         "EF_RUNTIME": _Parameter("efRuntime", 10),
         "EPSILON": _Parameter("epsilon", 0.01),
+        "COMPRESSION": _Parameter("compression", HNSW_COMPRESSIONS[0], choices=HNSW_COMPRESSIONS),
+        "TRAINING_THRESHOLD": _Parameter("training threshold", 10240, low=0, high=102400),
     },
     SVS: {
         **_REQUIRED,
@@ -70,6 +73,11 @@ class VectorSpec:
         """Bytes per vector."""
         return int(self["DIM"]) * element_size(self["TYPE"])
 
+    @property
+    def asks_for_sq8(self) -> bool:
+        """Whether SQ8 was given. The vectors are kept uncompressed nevertheless."""
+        return self.given.get("COMPRESSION") == "SQ8"
+
     def graph_parameters(self) -> tuple[int, int, int]:
         """M, EF_CONSTRUCTION and EF_RUNTIME of the HNSW graph, which also serves SVS-VAMANA."""
         if self.algorithm == SVS:
@@ -92,6 +100,8 @@ class VectorSpec:
         }
         if self.algorithm == "HNSW":
             found |= {"M": self["M"], "ef_construction": self["EF_CONSTRUCTION"]}
+            if self.asks_for_sq8:
+                found |= {"compression": "SQ8", "training_threshold": self["TRAINING_THRESHOLD"], "compressed": "no"}
         elif self.algorithm == SVS:
             names = ["GRAPH_MAX_DEGREE", "CONSTRUCTION_WINDOW_SIZE", "COMPRESSION"]
             if self["COMPRESSION"] != COMPRESSIONS[0]:
@@ -125,7 +135,12 @@ def parse_vector(args: Arguments) -> VectorSpec:
             raise ReplyError(
                 f"Missing mandatory parameter: cannot create {algorithm} index without specifying {name} argument"
             )
-    return VectorSpec(algorithm, given)
+    spec = VectorSpec(algorithm, given)
+    if spec.asks_for_sq8 and given["TYPE"] not in ("FLOAT32", "FLOAT16"):
+        raise ReplyError("COMPRESSION SQ8 needs the TYPE FLOAT32 or FLOAT16")
+    if algorithm == "HNSW" and "TRAINING_THRESHOLD" in given and not spec.asks_for_sq8:
+        raise ReplyError("TRAINING_THRESHOLD needs COMPRESSION SQ8")
+    return spec
 
 
 def _value(args: Arguments, what: str, parameter: _Parameter) -> str | float:
