@@ -1,4 +1,4 @@
-"""Where each redis-server version differs from shardkv, which follows 8.10. Each case has a name and a reason.
+"""Where each redis-server version differs from shardkv, which follows 8.12. Each case has a name and a reason.
 
 A change is listed under the first version in which it was observed. ``CHANGES`` apply to that version and later ones,
 ``BEFORE`` to older ones.

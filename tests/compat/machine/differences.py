@@ -304,6 +304,12 @@ def _equally_far(case: Case) -> bool:
 
 OURS: Final = (
     Difference(
+        "MOVE with a further word",
+        "it may be REPLACE, so a transaction queues the request",
+        lambda case: case.name == "MOVE" and len(case.words) > 3 and case.ours == "QUEUED",
+        parts=True,
+    ),
+    Difference(
         "keys that chance meets",
         "RANDOMKEY deletes the expired keys that it hits; after a blocked request its reply is one of several",
         forgives=lambda event, suspects: event_of(event)[0] == b"expired",

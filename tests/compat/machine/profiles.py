@@ -96,7 +96,8 @@ LEFT_OUT_OF_VALKEY: Final[Mapping[str, str]] = {
     "digest": "Redis's alone",
     "delex": "Redis's alone",
     **dict.fromkeys(
-        (name for name, command in TABLE.items() if command.since.startswith(("8.6", "8.8", "8.10"))), "Redis's alone"
+        (name for name, command in TABLE.items() if command.since.startswith(("8.6", "8.8", "8.10", "8.12"))),
+        "Redis's alone",
     ),
 }
 
@@ -141,7 +142,7 @@ def _age(command: Command) -> tuple[int, ...]:
 
 def _options_after(version: Version) -> dict[str, frozenset[str]]:
     """The options that came after a version, by command."""
-    found: dict[str, frozenset[str]] = {}
+    found = {"move": frozenset({"REPLACE"})}  # Only Valkey 9.2 has it.
     for since, later in LATER_OPTIONS.items():
         if version < since:
             found |= {name: options.union(found.get(name, ())) for name, options in later.items()}

@@ -45,7 +45,18 @@ def _claims_beside_history(case: Case) -> bool:
     return {b">"} < set(streams[len(streams) // 2 :])
 
 
+def _items_beyond_a_gap(case: Case) -> bool:
+    """Our reply has a gap, and continues theirs with older positions."""
+    if case.name != "ARLASTITEMS" or not isinstance(case.theirs, list):
+        return False
+    if case.our_refusal:
+        return case.our_refusal.startswith("ERR range exceeds maximum")
+    newest = case.ours[: len(case.theirs)] if len(case.words) == 4 else case.ours[-len(case.theirs) :]
+    return None in case.ours and bool(newest == case.theirs)
+
+
 SINCE_8_8: Final = (
+    Difference("ARLASTITEMS with gaps", "8.8 visits only as many positions as there are elements", _items_beyond_a_gap),
     Difference("CLAIM beside history", "8.8 drops CLAIM after an ID that is not >", _claims_beside_history, parts=True),
     Difference("layout of arrays", "Redis's capacities depend on what an array held before", _array_layout),
     Difference("hexadecimal bounds", "8.8 takes them again, as 7.0 did and 8.2 does not", _odd_bound, parts=True),
