@@ -52,6 +52,8 @@ CHANGED: Final[dict[tuple[str, str], tuple[str, str]]] = {
     ("shutdown", "syntax"): (ROWS["shutdown"]["syntax"] + " [FAILOVER]", "Valkey 9.0 can fail over first"),
     ("bgsave", "syntax"): ("[SCHEDULE|CANCEL]", "Valkey 8.1 can cancel"),
     ("hscan", "syntax"): ("key cursor [MATCH pattern] [COUNT count] [NOVALUES]", "7.4 has NOVALUES"),
+    ("move", "arity"): ("-3", "Valkey 9.2 has REPLACE"),
+    ("move", "syntax"): ("key db [REPLACE]", "Valkey 9.2 has REPLACE"),
     ("zrank", "arity"): ("-3", "7.2 has WITHSCORE"),
     ("zrank", "syntax"): ("key member [WITHSCORE]", "7.2 has WITHSCORE"),
     ("zrevrank", "arity"): ("-3", "7.2 has WITHSCORE"),
@@ -214,6 +216,7 @@ def test_commands_that_redis_7_0_has_not_came_with_a_later_version() -> None:
         "cluster|unshare",
         "cluster|resync",  # nor a command that forces a full sync
         "himport|help",  # every container has one here
+        "bless|help",
     }
 
 

@@ -9,6 +9,7 @@ import pytest
 
 from shardkv.config import Config, Option
 from shardkv.config.kinds import INT_MAX, INT_MIN, LONG_MAX, UINT_MAX, Choice, Flag, Integer, Memory
+from shardkv.config.options.foreign import Foreign
 from shardkv.config.schema import Mutability
 
 FROZEN = Path(__file__).with_name("config-7.0.tsv")
@@ -18,6 +19,7 @@ with FROZEN.open() as _table:
 
 # What is not in 7.0, and where it comes from.
 LATER = {
+    "bitmap-default-roaring": "8.12",
     "bio-cpulist": "7.2 spells it with a dash; the old name is its alias",
     "server-cpulist": "7.2 spells it with a dash; the old name is its alias",
     "bgsave-cpulist": "7.2 spells it with a dash; the old name is its alias",
@@ -176,4 +178,4 @@ def test_a_flag_is_a_flag(name: str) -> None:
 
 def test_every_other_name_has_an_origin() -> None:
     ours = {name for name, option in Config.options.items() if not option.file_only}
-    assert ours - ROWS.keys() == LATER.keys()
+    assert ours - ROWS.keys() - Foreign.options.keys() == LATER.keys()

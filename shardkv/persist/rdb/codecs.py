@@ -10,14 +10,17 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from ...values.arrays import ArrayValue
+from ...values.bitmaps import BitmapValue
 from ...values.corruption import Malformed
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.sets import SetValue
 from ...values.streams import StreamValue
+from ...values.timed_sets import TimedSet
 from ...values.zsets import ZSetValue
 from . import (
     array_codec,
+    bitmap_codec,
     hash_codec,
     hash_templates,
     list_codec,
@@ -29,6 +32,7 @@ from . import (
     zipmap,
     zset_codec,
 )
+from .faults import PATH_HASH
 from .packing import Packing
 from .primitives import read_string
 from .rows import Decode, Encode
@@ -73,6 +77,8 @@ ENCODERS: Final[dict[type, Encode]] = {
     HashValue: hash_codec.encode_hash,
     StreamValue: stream_codec.encode,
     ArrayValue: array_codec.encode,
+    TimedSet: set_codec.encode_timed_set,
+    BitmapValue: bitmap_codec.encode,
 }
 """The encoders of the core types, by class."""
 
@@ -117,11 +123,19 @@ DECODERS: Final[dict[int, Decode]] = {
     opcodes.ARRAY: array_codec.decode,
     opcodes.HASH_TEMPLATE_PACKED: hash_templates.decode_packed,
     opcodes.HASH_TEMPLATE_STRINGS: hash_templates.decode_strings,
+    opcodes.BITMAP: bitmap_codec.decode,
+    opcodes.SET_LISTPACK_TIMES: set_codec.decode_timed_listpack,
+    opcodes.SET_MEMBER_TIMES: set_codec.decode_timed_set,
+    opcodes.GCRA: _refused("a GCRA rate limiter, which shardkv does not have"),
 }
 """The decoders for Redis's files, by type."""
 
-DECODERS_VALKEY: Final[dict[int, Decode]] = DECODERS | {opcodes.HASH_FIELD_TIMES_OLD: hash_codec.decode_valkey_hash}
-"""The decoders for Valkey's files."""
+DECODERS_VALKEY: Final[dict[int, Decode]] = {
+    **{kind: decode for kind, decode in DECODERS.items() if kind <= opcodes.STREAM_3},
+    opcodes.HASH_FIELD_TIMES_OLD: hash_codec.decode_valkey_hash,
+    opcodes.VALKEY_PATH_HASH: _refused(PATH_HASH),
+}
+"""The decoders for Valkey's files. From 22 on, its types are not those of Redis."""
 
 KEEPERS: Final[dict[int, Decode]] = {
     opcodes.STREAM_2: stream_codec.keeper(opcodes.STREAM_2),

@@ -10,6 +10,12 @@ from typing import Any, TypeAlias
 Key: TypeAlias = "tuple[bytes, Any, int | None, int | None, int | None]"
 
 
+class BlessedKey(tuple[bytes, Any, int | None, int | None, int | None]):
+    """A ``Key`` that must not be evicted."""
+
+    __slots__ = ()
+
+
 @dataclass(frozen=True, slots=True)
 class Opened:
     """The file's version, in Redis's or Valkey's numbering."""
@@ -76,10 +82,17 @@ class Repaired:
 
 
 @dataclass(frozen=True, slots=True)
+class Write:
+    """A command to run in the selected database, before the keys that follow are loaded (Valkey 9.2)."""
+
+    words: list[bytes]
+
+
+@dataclass(frozen=True, slots=True)
 class Ended:
     """The end of the file. ``checked``: it had a valid checksum."""
 
     checked: bool
 
 
-Event: TypeAlias = "Key | Opened | Aux | Select | Resize | SlotSize | Library | ModuleAux | Repaired | Ended"
+Event: TypeAlias = "Key | Opened | Aux | Select | Resize | SlotSize | Library | ModuleAux | Repaired | Write | Ended"

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 _VERSION: Final = Struct("<H")
 _CRC: Final = Struct("<Q")
 _STRING: Final = bytes((opcodes.STRING,))
+_BLESSED: Final = bytes((opcodes.NO_EVICT,))
 _WRITTEN: Final = _VERSION.pack(opcodes.VERSION_WRITTEN)
 _FOOTER: Final = _VERSION.size + _CRC.size
 #: Shorter strings are cheaper to send than to compress.
@@ -68,7 +69,7 @@ def unsealed(payload: bytes) -> tuple[bytes, int] | None:
         return None
     (version,) = _VERSION.unpack_from(payload, end)
     (crc,) = _CRC.unpack_from(payload, end + _VERSION.size)
-    known = 1 <= version <= opcodes.VERSION_READ or version == opcodes.VERSION_VALKEY
+    known = 1 <= version <= opcodes.VERSION_READ or version in opcodes.VERSIONS_VALKEY
     if not known or crc64(memoryview(payload)[: -_CRC.size]) != crc:
         return None
     return payload[:end], version
@@ -76,7 +77,7 @@ def unsealed(payload: bytes) -> tuple[bytes, int] | None:
 
 def load(body: bytes, version: int, config: Config) -> Any:
     """The value in a payload's body. Raises RdbFault unless it is exactly one valid value."""
-    decoders = DECODERS_VALKEY if version == opcodes.VERSION_VALKEY else DECODERS
+    decoders = DECODERS_VALKEY if version in opcodes.VERSIONS_VALKEY else DECODERS
     decode = decoders.get(body[0]) if body else None
     if decode is None:
         raise RdbFault(0, f"a value of the unknown RDB type {body[0]}" if body else "an empty payload")
@@ -93,3 +94,15 @@ def load(body: bytes, version: int, config: Config) -> Any:
     if end != len(body):
         raise RdbFault(min(end, len(body)), "the value ends too early" if end > len(body) else "more than one value")
     return value
+
+
+def with_blessing(payload: bytes) -> bytes:
+    """The payload after the opcode that a blessed key has in a snapshot. Only shardkv reads this form, with which a key
+    and its blessing move in one step."""
+    return sealed(_BLESSED + payload, opcodes.VERSION_MEMBER_TIMES)
+
+
+def split_blessing(payload: bytes) -> tuple[bytes, bool]:
+    """The payload without what ``with_blessing`` adds, and whether it had that."""
+    opened = unsealed(payload) if payload.startswith(_BLESSED) else None
+    return (payload, False) if opened is None else (opened[0][1:], True)
