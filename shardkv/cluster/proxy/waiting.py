@@ -31,6 +31,7 @@ _PLACES: Final = {
     "bzpopmax": (-1, 1),
     "blmove": (-1, 1),
     "blmovem": (5, 1),
+    "bzmove": (4, 1),
     "brpoplpush": (-1, 1),
     "blmpop": (1, 1),
     "bzmpop": (1, 1),

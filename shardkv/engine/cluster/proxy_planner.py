@@ -28,7 +28,6 @@ from ...resp.encoder import NULL2, NULL3, NULL_ARRAY2
 from ...state.context import Context
 from ...state.modules.shards import write_to_shards
 from ...state.session import Session
-from ...state.sharding.timeouts import timeout_of
 from ...state.sharding.ways import Way
 from .blessed_scan import scan_blessed
 
@@ -79,7 +78,7 @@ class Planner:
             return plans.script(words, slot)
         repeatable = bool(command.flags & Flags.READONLY)
         if command.flags & Flags.BLOCKING:
-            timeout = timeout_of(name, words, self._ctx.time.stopwatch)
+            timeout = Timeout(name, words, self._ctx.time.stopwatch)
             if timeout.waits and name == "xread":
                 return self._read_streams(session, command, words, slot)
             if timeout.waits:

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
+from ...cluster.proxy.waiting import Timeout
 from ...declaration.flags import Flags
 from ...errors import ReplyError
 from ...extensions import SharedField
@@ -26,7 +27,6 @@ from ..replication.propagation import Propagation
 from ..replication.redirection import belongs_to_primary
 from ..session import Blocked, Need, Place, Session, Waiters
 from ..sharding.sharding import Sharding
-from ..sharding.timeouts import timeout_of
 from ..statistics.statistics import Statistics
 from ..world import World
 from .deadlines import Deadlines
@@ -383,7 +383,7 @@ class BlockedClients:
         movable = blocked.keys or blocked.restartable
         if not self._sharding.proxying or not movable or not self._sharding.may_forward(session, blocked.command):
             return False
-        timeout = timeout_of(blocked.command.name, blocked.words, self._time.stopwatch)
+        timeout = Timeout(blocked.command.name, blocked.words, self._time.stopwatch)
         if blocked.deadline is not None:
             timeout.until = self._time.stopwatch() + (blocked.deadline - self._time.now) / 1000
         self.requeue(session, list(timeout.left()))

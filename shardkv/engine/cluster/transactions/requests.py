@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, TypeAlias
 
+from ....cluster.proxy.waiting import Timeout
 from ....config.quoting import to_bytes
 from ....declaration.flags import Flags
 from ....errors import Loading, ReplyError
 from ....resp.encoder import encode
 from ....resp.numbers import parse_int
-from ....state.sharding.timeouts import timeout_of
 from ....state.sharding.ways import Queued, is_for_all_shards
 from .messages import BYTES_MAX, KEYS_MAX, Invocation, Request, Source, Watch, Words
 from .plans import has_effects
@@ -84,7 +84,7 @@ def _anticipate(ctx: Context, name: str, words: Words, db: int) -> int:
 
 
 def _timeout_of(command: Command, words: Words) -> int | None:
-    timeout = timeout_of(command.name, words, lambda: 0.0)
+    timeout = Timeout(command.name, words, lambda: 0.0)
     if not timeout.waits:
         return None
     return 0 if timeout.until is None else max(1, round(min(timeout.until * 1000, 2.0**52)))
