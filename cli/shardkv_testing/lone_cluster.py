@@ -6,15 +6,15 @@ from collections.abc import Callable
 from random import Random
 from typing import TYPE_CHECKING, Any
 
+from shardkv.cluster.clients.routing import served_bitmap
 from shardkv.cluster.effects import Answer
 from shardkv.cluster.events import Ordered, Tick
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.migration.tasks import Trimming
-from shardkv.cluster.nodes import ALL_SLOTS, MASTER, Node
-from shardkv.cluster.routing import served_bitmap
 from shardkv.cluster.settings import Settings
-from shardkv.cluster.shared_config import SharedConfig
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.shared.shared_config import SharedConfig
+from shardkv.cluster.topology.nodes import ALL_SLOTS, MASTER, Node
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.errors import ReplyError
 
 if TYPE_CHECKING:

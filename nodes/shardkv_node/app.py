@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 import trio
 
-from shardkv.cluster.shared_config import Entries
+from shardkv.cluster.shared.shared_config import Entries
 from shardkv.config import Config, ConfigFault, Line, cmdline, conffile
 from shardkv.config.texts import encoding_warning
 from shardkv.engine.cluster.adopting import start_with_options, start_with_users

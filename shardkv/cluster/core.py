@@ -28,23 +28,23 @@ from .bus.messages import (
     PublishBatch,
     PublishShard,
 )
+from .clients.replica_lag import ReplicaLag
 from .effects import Connect, Disconnect, Effect, Follow, Level, Log, Send
 from .events import Progress
 from .failover.position import Position
 from .failover.replica_staleness import ReplicaStaleness
 from .failover.state import Comparison, Election, ManualFailover, Resignation, Tail, Watch
+from .leases.promises import Promises
 from .migration.slot_state import SlotState
 from .migration.state import Doubts, Fence, Losses, Strays, Succession
-from .nodes import FAIL, HANDSHAKE, MYSELF, PFAIL, Node, NodeId, pack_bitmap
 from .peers import Failure, Peer, Pings
 from .phases import Phase, Standing
-from .promises import Promises
 from .quorum.state import Backing, Leadership, Recording, Replies, Selection, Standbys
-from .replica_lag import ReplicaLag
 from .state import GossipRate, Health, Pacing, Partners, Search, Watching
-from .summary import Summary
 from .timing import RECHECK, RECONNECTING, SLOW_ANSWER
-from .view import ClusterView
+from .topology.nodes import FAIL, HANDSHAKE, MYSELF, PFAIL, Node, NodeId, pack_bitmap
+from .topology.summary import Summary
+from .topology.view import ClusterView
 from .voters.records import VOTERS
 from .voters.state import Change, Leases
 

@@ -27,7 +27,7 @@ from .effects import (
     Route,
 )
 from .events import Stored
-from .view import ClusterView
+from .topology.view import ClusterView
 
 _SAFE = (PauseWrites, DropSlots, Resolve, Deliver, DeliverBatch, Answer, Log)
 

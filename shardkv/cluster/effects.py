@@ -60,9 +60,9 @@ from typing import TYPE_CHECKING, Literal, TypeAlias
 from shardkv.resp.replies import Reply
 
 from .events import LinkId
-from .nodes import NodeId
 from .quorum.in_sync import AwaitCopies as AwaitCopies
-from .view import ClusterView
+from .topology.nodes import NodeId
+from .topology.view import ClusterView
 
 if TYPE_CHECKING:
     from .bus.messages import Message

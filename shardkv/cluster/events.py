@@ -14,7 +14,7 @@ from .settings import Settings
 
 if TYPE_CHECKING:
     from .bus.messages import Message
-    from .view import ClusterView
+    from .topology.view import ClusterView
 
 LinkId: TypeAlias = int
 """A bus connection. Positive: outbound, numbered by the machine (``Connect``). Negative: inbound, numbered by the bus

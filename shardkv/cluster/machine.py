@@ -56,14 +56,12 @@ from typing import TYPE_CHECKING
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import Reply
 
-from .administration import known, perform
-from .admission import admit_link, admit_message, forget_proof
+from .admin.administration import known, perform
 from .bus.messages import COUNTER_NAMES, Header, Pong
 from .busy import receive_hint
-from .clones import admit_process
-from .confirmation import why_unconfirmed
+from .clients.publishing import count_dropped
+from .clients.replica_reads import ask_offset, lag_deadline, readable_until
 from .core import Core
-from .discovery import ask, greet, lose, search
 from .effects import Answer, Effect, Follow, Persist, Route
 from .events import (
     Dropped,
@@ -86,33 +84,35 @@ from .events import (
 )
 from .failover.manual_failover import confirm_pause, time_out
 from .failover.position import Position
-from .failure_detection import is_lost_alone, reports
-from .links import deadline, link_lost, link_up, postpone_checks, tend
+from .leases.confirmation import why_unconfirmed
+from .leases.write_lease import accepts_requests_until
+from .liveness.failure_detection import is_lost_alone, reports
+from .liveness.links import deadline, link_lost, link_up, postpone_checks, tend
+from .liveness.stalls import discount_stall
+from .membership.admission import admit_link, admit_message, forget_proof
+from .membership.clones import admit_process
+from .membership.discovery import ask, greet, lose, search
+from .membership.replica_migration import adopt
 from .message_handling import handle_message
 from .migration.handover import inherit_offers, stage_of, tend_offers
 from .migration.losses import follow_successor, keep
 from .migration.offers import Offer, Stage
+from .migration.slot_claims import announce
 from .migration.slot_state import SlotState
 from .migration.strays import tend_strays
 from .migration.succession import receive_slot_state, slot_state_of_shard, tend_succession
-from .nodes import NOFAILOVER, PFAIL, NodeId
 from .peers import Liveness
 from .phases import Standing
-from .publishing import count_dropped
 from .quorum.durability import is_member, is_standby, receive_stored
 from .quorum.leading import admits, ask_anew, leads
-from .replica_migration import adopt
-from .replica_reads import ask_offset, lag_deadline, readable_until
 from .routine import is_at_rest, is_routine
 from .serving import advance
 from .settings import Settings
-from .slot_claims import announce
-from .stalls import discount_stall
 from .timing import RECHECK, SLOWEST_PROGRESS
-from .view import ClusterView
+from .topology.nodes import NOFAILOVER, PFAIL, NodeId
+from .topology.view import ClusterView
 from .voters.changes import change_voters, switch_acceptors
 from .voters.leases import renew_lease_now
-from .write_lease import accepts_requests_until
 
 if TYPE_CHECKING:
     from random import Random

@@ -10,7 +10,6 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from .addresses import learn_own_address, relocate, update_address, update_from_pong
 from .bus.headers import says_the_same
 from .bus.messages import (
     DISCOVERED,
@@ -46,34 +45,35 @@ from .bus.messages import (
 )
 from .bus.validation import valid_address, valid_header
 from .busy import learn_chain
-from .clones import receive_duplicate
-from .confirmation import is_confirmed
-from .discovery import found
+from .clients.publishing import confirm_receipt, receive_publish, receive_publish_part, send_waiting
+from .clients.replica_reads import receive_offset_reply, receive_offset_request
 from .events import Received
 from .failover.election import receive_open_vote, receive_vote, receive_vote_request
 from .failover.manual_failover import receive_mfstart, receive_paused, receive_step_aside
 from .failover.primary_watch import primary_answered, receive_alert
 from .failover.resignation import receive_leave, receive_resignation
-from .failure_detection import receive_fail, trust, trust_elected
-from .gossip import absorb, apply_forgotten, compose, forgotten, ping
-from .leaders import has_left, later_leader, leader_named_by, learn_leader, receive_correction
+from .leases.confirmation import is_confirmed
+from .leases.write_lease import distrusts
+from .liveness.addresses import learn_own_address, relocate, update_address, update_from_pong
+from .liveness.failure_detection import receive_fail, trust, trust_elected
+from .liveness.gossip import absorb, apply_forgotten, compose, forgotten, ping
+from .liveness.watching import compare_with_voter
+from .membership.clones import receive_duplicate
+from .membership.discovery import found
 from .migration.handover import read_outcome_from_pong, receive_outcome
+from .migration.slot_claims import learn_current_epoch, receive_slot_claims, receive_update, settle_collision
 from .migration.strays import receive_strays
 from .migration.succession import learn_moves
 from .migration.taking import receive_withdrawal
-from .nodes import FAILING, HANDSHAKE, MASTER, NOADDR, NOFAILOVER, SLAVE, Node
 from .peers import Peer
-from .publishing import confirm_receipt, receive_publish, receive_publish_part, send_waiting
 from .quorum.durability import receive_sync_request
 from .quorum.leading import receive_sync_ack, repeat_sync_request
-from .replica_reads import receive_offset_reply, receive_offset_request
-from .slot_claims import learn_current_epoch, receive_slot_claims, receive_update, settle_collision
 from .timing import SLOW_ANSWER
+from .topology.leaders import has_left, later_leader, leader_named_by, learn_leader, receive_correction
+from .topology.nodes import FAILING, HANDSHAKE, MASTER, NOADDR, NOFAILOVER, SLAVE, Node
 from .voters.ballots import open_vote
 from .voters.changes import adopt_list, receive_voters_ack, receive_voters_request
 from .voters.leases import receive_lease_grant, receive_lease_request, repeat_lease_request
-from .watching import compare_with_voter
-from .write_lease import distrusts
 
 if TYPE_CHECKING:
     from .core import Core

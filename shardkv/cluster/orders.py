@@ -12,7 +12,7 @@ from shardkv.errors import ReplyError
 
 from ..resp.numbers import integer_of
 from .migration.offers import Offer
-from .nodes import SLOTS, NodeId
+from .topology.nodes import SLOTS, NodeId
 
 
 @dataclass(frozen=True, slots=True)

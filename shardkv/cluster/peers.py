@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from .nodes import Node, NodeId
+from .topology.nodes import Node, NodeId
 
 if TYPE_CHECKING:
     from .bus.messages import GossipEntry, Header, Pong

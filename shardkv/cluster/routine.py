@@ -31,11 +31,11 @@ from .bus.messages import (
     SyncRequest,
 )
 from .events import Event, LinkAccepted, LinkLost, LinkUp, Ordered, Progress, Received
-from .nodes import FAILING
 from .orders import SendPublish, SendPublishBatch
 from .phases import Phase
 from .quorum.lease import is_up_to_date
 from .timing import RENEWAL
+from .topology.nodes import FAILING
 
 if TYPE_CHECKING:
     from .core import Core

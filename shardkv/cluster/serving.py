@@ -21,21 +21,21 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from .confirmation import NO_LEADERSHIP, NO_LEASE, is_confirmed, why_unconfirmed
+from .clients.front import serving
 from .failover.comparison import compare
 from .failover.election import campaign, stand_again
 from .failover.manual_failover import tend_manual
 from .failover.primary_watch import watch
 from .failover.resignation import resign_if_unable, resign_if_unfollowed
 from .failover.tail import end_fetch_if_done
-from .failure_detection import assess_if_due, is_lost_alone
-from .front import serving
-from .leaders import follow_leader
+from .leases.confirmation import NO_LEADERSHIP, NO_LEASE, is_confirmed, why_unconfirmed
+from .liveness.failure_detection import assess_if_due, is_lost_alone
+from .migration.slot_claims import announce
 from .phases import Phase, Standing
 from .quorum.durability import is_member, is_standby
 from .quorum.leading import awaits_replicas, has_leadership, lead_shard
 from .quorum.replies import TOO_FEW_REPLICAS, allow_time_to_ask, await_copies
-from .slot_claims import announce
+from .topology.leaders import follow_leader
 from .voters.leases import renew_lease
 
 if TYPE_CHECKING:

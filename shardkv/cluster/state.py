@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from .nodes import NodeId
-from .view import ClusterView
+from .topology.nodes import NodeId
+from .topology.view import ClusterView
 
 
 @dataclass(slots=True)

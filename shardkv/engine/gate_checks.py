@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from ..cluster.clients.routing import CLUSTER_DOWN, IN_DOUBT
 from ..cluster.proxy.remote_requests import LOCKED
-from ..cluster.routing import CLUSTER_DOWN, IN_DOUBT
 from ..commands.server.protection import refusal_of
 from ..declaration.flags import Flags
 from ..declaration.spec import NOT_QUEUED, Command

@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Final, Protocol
 
 from ..cluster.migration.tasks import MigrationTask, Trimming
-from ..cluster.nodes import Node, NodeId
 from ..cluster.proxy.remote_requests import Plan
-from ..cluster.shared_config import SharedConfig
+from ..cluster.shared.shared_config import SharedConfig
+from ..cluster.topology.nodes import Node, NodeId
 from ..declaration.parsing import Body
 from ..declaration.spec import Command
 from ..errors import ReplyError
@@ -16,10 +16,10 @@ from ..scripting.port import CompiledCalls
 from .session import Session
 
 if TYPE_CHECKING:
-    from ..cluster.describe import LinkRecord
+    from ..cluster.admin.describe import LinkRecord
     from ..cluster.machine import ClusterMachine
     from ..cluster.orders import AdminCommand
-    from ..cluster.view import ClusterView
+    from ..cluster.topology.view import ClusterView
     from ..resp.replies import EncodedParts, Reply
     from .scripting.running import Journal, Running
 

@@ -6,7 +6,7 @@
    up at any step. A node sends nothing until its nodes.conf is on disk, so writing that file is no step of its own.
 
    A replaced primary lives on with its old slots, marks, epochs and keys, and is heard again at any moment. Its
-   successor is elected with only the epochs that were replicated. The rules for that are in shardkv/cluster/leaders.py.
+   successor is elected with only the epochs that were replicated. The rules for that are in shardkv/cluster/topology/leaders.py.
    This multiplies the states, so it applies only to the shards whose bits are set in RETURNS.
 
    The model leaves out rules 2 and 4 of the handover, which concern waiting, and third shards. It takes a successor to

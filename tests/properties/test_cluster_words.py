@@ -13,14 +13,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 from shardkv_testing.lone_cluster import NoMigrations
 
-from shardkv.cluster import nodesconf
 from shardkv.cluster.effects import Answer
 from shardkv.cluster.events import Ordered
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.nodes import SLAVE, Node
 from shardkv.cluster.settings import Settings
-from shardkv.cluster.shared_config import SharedConfig
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.shared.shared_config import SharedConfig
+from shardkv.cluster.topology import nodesconf
+from shardkv.cluster.topology.nodes import SLAVE, Node
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.commands import TABLE
 from shardkv.errors import ReplyError
 from tests.support.engine_client import EngineClient

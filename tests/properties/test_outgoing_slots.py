@@ -9,7 +9,7 @@ from random import Random
 import msgpack
 import pytest
 
-from shardkv.cluster.nodes import ALL_SLOTS
+from shardkv.cluster.topology.nodes import ALL_SLOTS
 from shardkv.commands.cluster.migration.migrateslots import receive
 from shardkv.engine.cluster.migration import outgoing_slots
 from shardkv.engine.cluster.migration.outgoing_slots import OutgoingSlots

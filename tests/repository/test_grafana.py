@@ -10,8 +10,8 @@ from typing import Final
 from prometheus_client import Metric
 from shardkv_node.metrics.metrics import families
 
-from shardkv.cluster.nodes import Node
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.nodes import Node
+from shardkv.cluster.topology.view import ClusterView
 from tests.support.engine_client import EngineClient
 from tests.support.painted_cluster import paint
 

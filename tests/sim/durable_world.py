@@ -20,8 +20,8 @@ from shardkv.cluster.effects import AwaitCopies, Effect, Fetch, Follow
 from shardkv.cluster.events import Event, Inherited, Progress, Tick
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.migration.slot_state import SlotState
-from shardkv.cluster.nodes import FAILING, SLOTS
 from shardkv.cluster.quorum.in_sync import Copy, InSync
+from shardkv.cluster.topology.nodes import FAILING, SLOTS
 from shardkv.commands import TABLE
 from shardkv.resp.request_bytes import pack_request
 from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, Recipient

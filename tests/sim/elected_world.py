@@ -13,10 +13,10 @@ from random import Random
 
 from shardkv_testing.simulation.hosts import Host
 
+from shardkv.cluster.clients.routing import served_bitmap
 from shardkv.cluster.effects import AwaitCopies, Effect, Follow, PauseWrites, Route
 from shardkv.cluster.orders import Failover
-from shardkv.cluster.routing import served_bitmap
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.engine.cluster.failover_pause import FailoverPause
 from tests.sim.durable_world import DurableWorld
 from tests.sim.transaction_world import Process, TransactionWorld

@@ -15,11 +15,11 @@ from typing import Any, TypeAlias
 from shardkv_testing.simulation.hosts import Host
 
 from shardkv.cluster.bus.messages import Ping, Pong
+from shardkv.cluster.clients.routing import RequestTraits, route
 from shardkv.cluster.effects import DropSlots, Effect, Send
 from shardkv.cluster.events import Emptied, Ordered, Strayed
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.migration.offers import Offer, Stage
-from shardkv.cluster.nodes import SLOTS, bitmap_of, slots_of
 from shardkv.cluster.orders import (
     AcceptSlots,
     AdminCommand,
@@ -32,7 +32,7 @@ from shardkv.cluster.orders import (
     TakeSlots,
     WithdrawSlots,
 )
-from shardkv.cluster.routing import RequestTraits, route
+from shardkv.cluster.topology.nodes import SLOTS, bitmap_of, slots_of
 from shardkv.errors import ReplyError
 from tests.sim.durable_world import STATE, DurableWorld
 from tests.support.history import Operation

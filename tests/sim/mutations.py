@@ -7,16 +7,17 @@ from typing import TypeAlias
 
 import pytest
 
-from shardkv.cluster import administration, machine, message_handling
+from shardkv.cluster import machine, message_handling
+from shardkv.cluster.admin import administration
 from shardkv.cluster.bus.messages import OfferOutcome
 from shardkv.cluster.core import Core
 from shardkv.cluster.failover import comparison, election
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.migration import handover, succession, taking
-from shardkv.cluster.nodes import unpack_bitmap
 from shardkv.cluster.orders import DoubtSlots
 from shardkv.cluster.quorum import durability, leading
 from shardkv.cluster.quorum.in_sync import Copy, InSync
+from shardkv.cluster.topology.nodes import unpack_bitmap
 from shardkv.resp.replies import OK
 from shardkv.state.replication.quorum_acks import QuorumAcks
 

@@ -7,7 +7,6 @@ from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster.events import Inherited
 from shardkv.cluster.migration.slot_state import SlotState
-from shardkv.cluster.nodes import slots_of
 from shardkv.cluster.orders import (
     AddSlots,
     BumpEpoch,
@@ -18,6 +17,7 @@ from shardkv.cluster.orders import (
     SetSlotMigrating,
     SetSlotNode,
 )
+from shardkv.cluster.topology.nodes import slots_of
 from shardkv.resp.replies import OK
 
 

@@ -7,8 +7,8 @@ from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster.bus.messages import Ping
 from shardkv.cluster.events import Received
-from shardkv.cluster.nodes import FAIL
 from shardkv.cluster.orders import Failover
+from shardkv.cluster.topology.nodes import FAIL
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK
 from tests.sim.conftest import NODE_TIMEOUT

@@ -7,8 +7,8 @@ import os
 import pytest
 from shardkv_testing.simulation.network import Cluster
 
-from shardkv.cluster.failure_detection import mark_failed
-from shardkv.cluster.nodes import FAIL, PFAIL
+from shardkv.cluster.liveness.failure_detection import mark_failed
+from shardkv.cluster.topology.nodes import FAIL, PFAIL
 from tests.sim.conftest import NODE_TIMEOUT
 
 

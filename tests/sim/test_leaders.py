@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from shardkv.cluster import nodesconf
+from shardkv.cluster.admin.describe import shards_reply
 from shardkv.cluster.bus.messages import Ping
-from shardkv.cluster.describe import shards_reply
-from shardkv.cluster.nodes import Leader
 from shardkv.cluster.orders import BumpEpoch, Failover, ForgetNode, GiveSlots, Replicate
+from shardkv.cluster.topology import nodesconf
+from shardkv.cluster.topology.nodes import Leader
 from shardkv.resp.replies import OK
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.migrating_world import MigratingWorld

@@ -14,8 +14,8 @@ from random import Random
 import pytest
 
 from shardkv.cluster.bus.messages import SyncRequest
-from shardkv.cluster.nodes import SLOTS
 from shardkv.cluster.orders import BumpEpoch, Failover, SetSlotStable
+from shardkv.cluster.topology.nodes import SLOTS
 from tests.sim import mutations
 from tests.sim.migrating_world import MigratingWorld
 from tests.sim.mutations import Mutation

@@ -13,13 +13,13 @@ from random import Random
 import pytest
 from shardkv_testing.simulation.network import Cluster
 
-from shardkv.cluster.nodes import slots_of
 from shardkv.cluster.orders import (
     BumpEpoch,
     SetSlotImporting,
     SetSlotMigrating,
     SetSlotNode,
 )
+from shardkv.cluster.topology.nodes import slots_of
 from shardkv.resp.replies import OK
 from tests.sim.operating import doubt, offer
 

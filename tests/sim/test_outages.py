@@ -7,15 +7,16 @@ from random import Random
 
 import pytest
 
-from shardkv.cluster import links, machine, message_handling, serving
+from shardkv.cluster import machine, message_handling, serving
 from shardkv.cluster.bus.messages import AuthAck, AuthRequest, StepAside
 from shardkv.cluster.core import Core
 from shardkv.cluster.events import LinkLost
 from shardkv.cluster.failover import election, manual_failover, tail
 from shardkv.cluster.failover.replica_staleness import ReplicaStaleness
+from shardkv.cluster.liveness import links
 from shardkv.cluster.orders import Failover
 from shardkv.cluster.quorum import leading, replies
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.replication.stuck_link import SilenceWatch
 from tests.sim import mutations
 from tests.sim.conftest import NODE_TIMEOUT

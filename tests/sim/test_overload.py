@@ -10,10 +10,10 @@ from shardkv.cluster.busy import make_chain
 from shardkv.cluster.effects import Connect, Disconnect
 from shardkv.cluster.events import LinkAccepted, LinkUp, Tick
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.nodes import MASTER, MYSELF, Node
 from shardkv.cluster.settings import Settings
 from shardkv.cluster.timing import RENEWAL
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.nodes import MASTER, MYSELF, Node
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.cluster.voters import records
 from shardkv.cluster.voters.records import VoterList
 from tests.sim.conftest import NODE_TIMEOUT

@@ -9,9 +9,9 @@ from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster.bus.messages import PublishPart
 from shardkv.cluster.bus.wire import encode
+from shardkv.cluster.clients.publishing import MOST_WAITING, PART
 from shardkv.cluster.effects import Deliver
 from shardkv.cluster.orders import SendPublish, SendPublishBatch
-from shardkv.cluster.publishing import MOST_WAITING, PART
 from shardkv.resp.replies import OK
 
 LARGE = bytes(range(256)) * (5 * PART // 512) + b"end"

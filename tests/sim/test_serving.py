@@ -11,13 +11,16 @@ from random import Random
 
 import pytest
 
-from shardkv.cluster import gossip, leaders, serving, slot_claims
+from shardkv.cluster import serving
 from shardkv.cluster.bus.messages import SyncRequest
 from shardkv.cluster.failover import comparison, election
 from shardkv.cluster.failover.position import Position
-from shardkv.cluster.nodes import FAILING
+from shardkv.cluster.liveness import gossip
+from shardkv.cluster.migration import slot_claims
 from shardkv.cluster.phases import Phase
 from shardkv.cluster.quorum import leading, replies
+from shardkv.cluster.topology import leaders
+from shardkv.cluster.topology.nodes import FAILING
 from shardkv.state.replication.held_replies import HeldReplies
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.durable_world import DurableWorld

@@ -4,10 +4,10 @@ from itertools import pairwise
 
 import pytest
 
-from shardkv.cluster import failure_detection, gossip
 from shardkv.cluster.bus.messages import AuthAck, LeaseGrant, LeaseRequest, OffsetRequest, Ping, Pong, StepAside
 from shardkv.cluster.effects import Connect, Resolve, Send
 from shardkv.cluster.events import Received, Tick
+from shardkv.cluster.liveness import failure_detection, gossip
 from shardkv.cluster.orders import AddSlots, DelSlots, SetSlotNode
 from shardkv.cluster.quorum import selection
 from shardkv.cluster.quorum.in_sync import Copy, CopyState

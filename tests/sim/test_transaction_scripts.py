@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from shardkv.cluster.routing import served_bitmap
+from shardkv.cluster.clients.routing import served_bitmap
 from shardkv.engine.cluster.transactions import coordinator, scripts
 from shardkv.resp.reply_parser import parse_reply
 from tests.sim import transaction_mutations as mutations

@@ -11,9 +11,9 @@ from dataclasses import replace
 
 import pytest
 
+from shardkv.cluster.clients.routing import served_bitmap
 from shardkv.cluster.effects import AwaitCopies
-from shardkv.cluster.nodes import Node
-from shardkv.cluster.routing import served_bitmap
+from shardkv.cluster.topology.nodes import Node
 from shardkv.pubsub.channels import ChannelKind
 from tests.sim.transaction_histories import History
 from tests.sim.transaction_mutations import (

@@ -25,9 +25,9 @@ from shardkv.cluster.bus.messages import (
 from shardkv.cluster.core import Core
 from shardkv.cluster.events import Received
 from shardkv.cluster.failover import election
-from shardkv.cluster.nodes import FAIL
+from shardkv.cluster.leases.promises import Promises
 from shardkv.cluster.orders import Failover, SetVoters
-from shardkv.cluster.promises import Promises
+from shardkv.cluster.topology.nodes import FAIL
 from shardkv.cluster.voters import ballots, changes, leases
 from shardkv.resp.replies import OK
 from tests.sim.conftest import NODE_TIMEOUT

@@ -9,8 +9,8 @@ import pytest
 from shardkv.cluster.bus.messages import Ping, Pong
 from shardkv.cluster.effects import Disconnect, Send
 from shardkv.cluster.events import Received
-from shardkv.cluster.nodes import FAIL, PFAIL
 from shardkv.cluster.orders import Failover, ForgetNode, ResetNode, SetVoters
+from shardkv.cluster.topology.nodes import FAIL, PFAIL
 from shardkv.cluster.voters.records import NO_LIST
 from shardkv.resp.replies import OK
 from tests.sim.conftest import NODE_TIMEOUT

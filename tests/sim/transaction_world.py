@@ -19,13 +19,13 @@ from random import Random
 from types import SimpleNamespace
 from typing import Any
 
-from shardkv.cluster.nodes import MASTER, SLAVE, Node, bitmap_of_range
+from shardkv.cluster.clients.routing import served_bitmap
 from shardkv.cluster.phases import Phase, Standing
 from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Verdict, judge
 from shardkv.cluster.quorum.in_sync import AwaitCopies, Copy
-from shardkv.cluster.routing import served_bitmap
 from shardkv.cluster.settings import Settings
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.nodes import MASTER, SLAVE, Node, bitmap_of_range
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.config import cmdline
 from shardkv.engine.embedded import NoWorld
 from shardkv.engine.engine import Engine

@@ -8,10 +8,10 @@ from types import SimpleNamespace
 from typing import Any, cast
 
 from shardkv.cluster.failover.position import Position
-from shardkv.cluster.nodes import FAIL, MASTER, SLAVE, Node, bitmap_of_range
 from shardkv.cluster.peers import Liveness
 from shardkv.cluster.phases import Phase, Standing
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.nodes import FAIL, MASTER, SLAVE, Node, bitmap_of_range
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.engine.engine import Engine
 
 

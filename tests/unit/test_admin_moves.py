@@ -14,7 +14,7 @@ from shardkv_cli.cluster.migration.plan import Move, MoveError, drain, rebalance
 from shardkv_cli.cluster.survey import NodeReport, Survey
 from shardkv_cli.cluster.view import NodeLine, to_ranges
 
-from shardkv.cluster.front import FRONT_SLOT
+from shardkv.cluster.clients.front import FRONT_SLOT
 
 ONES = dict.fromkeys(range(16384), 1.0)
 

@@ -14,8 +14,8 @@ from shardkv_cli.cluster.newborn import Place, newborn_files
 from shardkv_cli.cluster.plan import ClusterPlan, Member, PlanError, arrange, plan
 from shardkv_cli.cluster.view import BUS_OFFSET, SLOTS
 
-from shardkv.cluster import nodesconf
-from shardkv.cluster.nodes import bitmap_of_range
+from shardkv.cluster.topology import nodesconf
+from shardkv.cluster.topology.nodes import bitmap_of_range
 
 
 def member(number: int, host: str, bus_offset: int = BUS_OFFSET) -> Member:

@@ -12,10 +12,10 @@ from shardkv.cluster.bus.messages import Meet, Ping
 from shardkv.cluster.effects import Connect, Disconnect, Send
 from shardkv.cluster.events import Credential, LinkLost, LinkUp, Ordered, Received, Tick
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.nodes import Node
 from shardkv.cluster.orders import MeetNode
 from shardkv.cluster.settings import Settings
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.nodes import Node
+from shardkv.cluster.topology.view import ClusterView
 from tests.unit.test_bus_wire import meet
 from tests.unit.test_cluster_search import ME, OTHER, START, STRANGER, pong
 

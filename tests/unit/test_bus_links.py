@@ -23,10 +23,10 @@ from shardkv.cluster.bus.wire import FRAME_LIMIT, FrameReader, encode
 from shardkv.cluster.effects import Answer, Connect, Disconnect, Effect, Follow, Log, Persist, Route, Send
 from shardkv.cluster.events import Dropped, Event, LinkAccepted, LinkLost, LinkUp, Ordered, Received, Tick
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.nodes import ALL_SLOTS, SLOTS, Node
 from shardkv.cluster.orders import AddSlots, BumpEpoch, MeetNode, SaveConfig, SetConfigEpoch
 from shardkv.cluster.settings import Settings
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.nodes import ALL_SLOTS, SLOTS, Node
+from shardkv.cluster.topology.view import ClusterView
 
 HOST = "127.0.0.1"
 SECRET = b"a long and random secret"

@@ -6,11 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from shardkv.cluster.describe import info_text, nodes_text, replicas_lines, shards_reply, slots_reply
-from shardkv.cluster.nodes import FAIL, PFAIL, SLAVE, Node, bitmap_of_range
+from shardkv.cluster.admin.describe import info_text, nodes_text, replicas_lines, shards_reply, slots_reply
 from shardkv.cluster.peers import Liveness
 from shardkv.cluster.settings import Endpoint, Settings
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.nodes import FAIL, PFAIL, SLAVE, Node, bitmap_of_range
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.errors import ReplyError
 
 A, B, C = "a" * 40, "b" * 40, "c" * 40

@@ -9,10 +9,10 @@ import pytest
 
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.migration.offers import Offer
-from shardkv.cluster.nodes import FAIL, HANDSHAKE, MASTER, MIGRATE_TO, SLAVE, Node, bitmap_of_range
-from shardkv.cluster.nodesconf import NodesConfFault, dump, load
 from shardkv.cluster.settings import Settings
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.nodes import FAIL, HANDSHAKE, MASTER, MIGRATE_TO, SLAVE, Node, bitmap_of_range
+from shardkv.cluster.topology.nodesconf import NodesConfFault, dump, load
+from shardkv.cluster.topology.view import ClusterView
 
 A, B, C = "a" * 40, "b" * 40, "c" * 40
 

@@ -11,7 +11,6 @@ from shardkv.cluster.bus.messages import AuthAck, AuthRequest, Header
 from shardkv.cluster.effects import Answer, Connect, Follow, Persist, Route, Send
 from shardkv.cluster.events import LinkUp, Ordered, Received, Tick
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.nodes import MASTER, SLAVE, Node, pack_bitmap, slots_of
 from shardkv.cluster.orders import (
     AddSlots,
     AdminCommand,
@@ -33,7 +32,8 @@ from shardkv.cluster.orders import (
     slot_words,
 )
 from shardkv.cluster.settings import Settings
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.nodes import MASTER, SLAVE, Node, pack_bitmap, slots_of
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.errors import ReplyError
 
 A, B, C = "a" * 40, "b" * 40, "c" * 40

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from shardkv.cluster.nodes import MASTER, SLAVE, Node
+from shardkv.cluster.migration.orphan_slots import claims_of, foreign_slots
 from shardkv.cluster.orders import AddSlots
-from shardkv.cluster.orphan_slots import claims_of, foreign_slots
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.nodes import MASTER, SLAVE, Node
+from shardkv.cluster.topology.view import ClusterView
 
 ME, OTHER = "a" * 40, "b" * 40
 

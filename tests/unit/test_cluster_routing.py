@@ -9,10 +9,17 @@ from typing import Any
 
 import pytest
 
-from shardkv.cluster.nodes import ALL_SLOTS, SLAVE, Node, bitmap_of_range
-from shardkv.cluster.routing import RequestTraits, exported_slots, imported_slots, readable_bitmap, route, served_bitmap
+from shardkv.cluster.clients.routing import (
+    RequestTraits,
+    exported_slots,
+    imported_slots,
+    readable_bitmap,
+    route,
+    served_bitmap,
+)
 from shardkv.cluster.settings import Endpoint, Settings
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.nodes import ALL_SLOTS, SLAVE, Node, bitmap_of_range
+from shardkv.cluster.topology.view import ClusterView
 from tests.support.engine_client import EngineClient, refused
 
 A, B = "a" * 40, "b" * 40

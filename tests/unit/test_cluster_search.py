@@ -10,9 +10,9 @@ from shardkv.cluster.bus.messages import Header, Ping, Pong
 from shardkv.cluster.effects import Connect, Disconnect, Log, Resolve, Send
 from shardkv.cluster.events import LinkLost, LinkUp, Received, Resolved, Tick
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.nodes import BITMAP_BYTES, MASTER, Node
 from shardkv.cluster.settings import Settings
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.nodes import BITMAP_BYTES, MASTER, Node
+from shardkv.cluster.topology.view import ClusterView
 
 START = 1_700_000_000.0
 ME, OTHER, STRANGER = "a" * 40, "b" * 40, "c" * 40

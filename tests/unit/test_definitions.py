@@ -7,7 +7,7 @@ from shlex import split
 
 import pytest
 
-from shardkv.cluster.definitions import Definitions, Kind, changes, reconciled
+from shardkv.cluster.shared.definitions import Definitions, Kind, changes, reconciled
 from shardkv.config import Config
 from shardkv.errors import ReplyError
 from shardkv.state.sharding import revisions

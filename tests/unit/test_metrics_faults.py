@@ -6,9 +6,9 @@ import pytest
 from shardkv_node.metrics.metrics import steps
 from shardkv_node.process.faults import Faults
 
-from shardkv.cluster import describe
-from shardkv.cluster.nodes import Node
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.admin import describe
+from shardkv.cluster.topology.nodes import Node
+from shardkv.cluster.topology.view import ClusterView
 from tests.support.engine_client import EngineClient
 from tests.support.painted_cluster import paint
 

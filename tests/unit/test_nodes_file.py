@@ -13,9 +13,9 @@ from shardkv_node.cluster import nodes_file
 from shardkv_node.cluster.nodes_file import NodesFile
 from shardkv_node.disk.durable_files import write_atomically
 
-from shardkv.cluster import nodesconf
-from shardkv.cluster.nodes import Node
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology import nodesconf
+from shardkv.cluster.topology.nodes import Node
+from shardkv.cluster.topology.view import ClusterView
 
 
 class Readers:

@@ -12,7 +12,7 @@ from shardkv_node.cluster import nodes_file, nodes_journal
 from shardkv_node.cluster.nodes_file import NodesFile
 from shardkv_node.cluster.nodes_journal import NodesJournal
 
-from shardkv.cluster import nodesconf
+from shardkv.cluster.topology import nodesconf
 from tests.unit.test_nodes_file import scenario, until, view_of
 
 

@@ -7,7 +7,6 @@ from random import Random
 
 import pytest
 
-from shardkv.cluster.nodes import Node, bitmap_of_range
 from shardkv.cluster.proxy.division import Division, divide, divided
 from shardkv.cluster.proxy.earlier_releases import Move, move, split_transaction
 from shardkv.cluster.proxy.pipelines import Piped, pipeline
@@ -16,7 +15,8 @@ from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Ve
 from shardkv.cluster.proxy.scan import scan
 from shardkv.cluster.proxy.transactions import watch, watched_transaction
 from shardkv.cluster.proxy.waiting import Timeout, at_the_owner, first_of
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.nodes import Node, bitmap_of_range
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.commands import TABLE
 from shardkv.keyspace.slots import key_slot
 from shardkv.resp.encoder import encode

@@ -13,7 +13,16 @@ from shardkv_cli.cluster.configuration import Configuration, Shared, differences
 from shardkv_cli.keeping.shared_options import share
 from shardkv_node.disk.shared_config_file import NEXT_NODE, SharedConfigFault, read_shared, write_shared
 
-from shardkv.cluster.shared_config import DELETED, Entry, Kind, SharedConfig, pack, passwords_in, unpack, values_of
+from shardkv.cluster.shared.shared_config import (
+    DELETED,
+    Entry,
+    Kind,
+    SharedConfig,
+    pack,
+    passwords_in,
+    unpack,
+    values_of,
+)
 from shardkv.config import Config
 from shardkv.engine.cluster.adopting import start_with_options
 

@@ -5,10 +5,10 @@ from random import Random
 import pytest
 
 from shardkv.cluster.core import Core
-from shardkv.cluster.nodes import MYSELF, SLAVE, Node
 from shardkv.cluster.quorum.in_sync import InSync
 from shardkv.cluster.settings import Settings
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.nodes import MYSELF, SLAVE, Node
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.cluster.voters.records import VoterList
 
 ME = "a" * 40

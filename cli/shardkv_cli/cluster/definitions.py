@@ -8,7 +8,7 @@ from typing import Final
 
 import trio
 
-from shardkv.cluster.definitions import UNKNOWN, Definitions, Entries, changes, reconciled
+from shardkv.cluster.shared.definitions import UNKNOWN, Definitions, Entries, changes, reconciled
 from shardkv.errors import ReplyError
 from shardkv.values.corruption import Malformed
 

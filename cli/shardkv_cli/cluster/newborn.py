@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from shardkv.cluster import nodesconf
-from shardkv.cluster.nodes import MASTER, MIGRATE_TO, MYSELF, SLAVE, Node, NodeId, bitmap_of_range
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology import nodesconf
+from shardkv.cluster.topology.nodes import MASTER, MIGRATE_TO, MYSELF, SLAVE, Node, NodeId, bitmap_of_range
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.cluster.voters.records import NO_LIST, VOTERS, VoterList
 
 from ..address import Address

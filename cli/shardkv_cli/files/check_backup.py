@@ -10,7 +10,7 @@ from typing import Final
 
 import click
 
-from shardkv.cluster.nodes import slots_of
+from shardkv.cluster.topology.nodes import slots_of
 
 from ..access import json_option
 from ..cluster.view import SLOTS, show_ranges, to_ranges

@@ -12,9 +12,9 @@ from typing import Any
 
 import click
 
-from shardkv.cluster import nodesconf
 from shardkv.cluster.migration.slot_state import SlotState
-from shardkv.cluster.nodes import ranges_of
+from shardkv.cluster.topology import nodesconf
+from shardkv.cluster.topology.nodes import ranges_of
 from shardkv.values.corruption import Malformed
 
 from ..cluster.change_options import confirmed, print_lines

@@ -20,7 +20,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from statistics import median_high
 
-from shardkv.cluster.front import FRONT_SLOT
+from shardkv.cluster.clients.front import FRONT_SLOT
 from shardkv.cluster.voters.records import VOTERS_MAX
 
 from ..cluster.placement import (

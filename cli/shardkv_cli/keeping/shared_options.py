@@ -11,7 +11,7 @@ from typing import Final
 
 from shardkv_node.disk.shared_config_file import NEXT_NODE, SharedConfigFault, read_shared, shared_path, write_shared
 
-from shardkv.cluster.shared_config import Kind, Name, SharedConfig
+from shardkv.cluster.shared.shared_config import Kind, Name, SharedConfig
 from shardkv.config import Config, ConfigFault, cmdline
 
 from ..cluster.configuration import EQUAL_OPTIONS

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from random import Random
 
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.view import ClusterView
 
 from .hosts import Host
 

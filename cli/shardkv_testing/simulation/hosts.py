@@ -15,7 +15,7 @@ from shardkv.cluster.events import (
 )
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.settings import Settings
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.view import ClusterView
 
 from .processors import Processor
 

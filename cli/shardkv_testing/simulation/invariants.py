@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from shardkv.cluster import nodesconf
-from shardkv.cluster.nodes import HANDSHAKE
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology import nodesconf
+from shardkv.cluster.topology.nodes import HANDSHAKE
+from shardkv.cluster.topology.view import ClusterView
 
 from .hosts import Host
 

@@ -20,7 +20,6 @@ from math import inf
 from random import Random
 from typing import Any
 
-from shardkv.cluster import nodesconf
 from shardkv.cluster.bus.messages import AuthAck, Message, OffsetReply, OffsetRequest, Published, count_published
 from shardkv.cluster.bus.wire import encode
 from shardkv.cluster.effect_order import EffectOrder
@@ -54,11 +53,12 @@ from shardkv.cluster.events import (
     Tick,
 )
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.nodes import FAIL, Node, bitmap_of
+from shardkv.cluster.migration.orphan_slots import claims_of, foreign_slots
 from shardkv.cluster.orders import AddSlots, AdminCommand, MeetNode, Replicate, SetConfigEpoch
-from shardkv.cluster.orphan_slots import claims_of, foreign_slots
 from shardkv.cluster.settings import Settings
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology import nodesconf
+from shardkv.cluster.topology.nodes import FAIL, Node, bitmap_of
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK
 

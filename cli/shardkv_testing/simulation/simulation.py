@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from shardkv.cluster.effects import Log
-from shardkv.cluster.nodes import FAIL
 from shardkv.cluster.orders import AdminCommand, Failover, SetSlotImporting, SetSlotMigrating, SetSlotNode
+from shardkv.cluster.topology.nodes import FAIL
 from shardkv.errors import ReplyError
 
 from ..keys import slot_of

@@ -11,7 +11,7 @@ from ..process.clock import stopwatch
 from ..process.process import raise_descriptor_limit
 
 if TYPE_CHECKING:
-    from shardkv.cluster.view import ClusterView
+    from shardkv.cluster.topology.view import ClusterView
     from shardkv.engine.engine import Engine
 
     from .connection import Connection

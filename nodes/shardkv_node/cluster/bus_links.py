@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING
 
 import trio
 
+from shardkv.cluster.admin.describe import LinkRecord
 from shardkv.cluster.bus.handshake import SEAL_OVERHEAD, Sealer
 from shardkv.cluster.bus.messages import Header
 from shardkv.cluster.bus.wire import HEADER, FrameReader, frame
-from shardkv.cluster.describe import LinkRecord
 from shardkv.cluster.events import Credential, LinkId
 from shardkv.cluster.timing import LONGEST_HANDSHAKE
 

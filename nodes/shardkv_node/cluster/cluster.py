@@ -15,9 +15,10 @@ import trio
 
 from shardkv.acl.node_login import login_of
 from shardkv.acl.user import hashed
+from shardkv.cluster.admin.describe import LinkRecord
 from shardkv.cluster.bus.messages import Header, OffsetReply, needs_current_offset
 from shardkv.cluster.busy import read_hint
-from shardkv.cluster.describe import LinkRecord
+from shardkv.cluster.clients.front import KEY_SIZE
 from shardkv.cluster.effects import AwaitCopies
 from shardkv.cluster.events import (
     Event,
@@ -28,13 +29,12 @@ from shardkv.cluster.events import (
     Reconfigured,
     Resolved,
 )
-from shardkv.cluster.front import KEY_SIZE
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.nodes import NodeId, bitmap_of
+from shardkv.cluster.migration.orphan_slots import claims_of, foreign_slots
 from shardkv.cluster.orders import AdminCommand, ResetNode, SendPublish
-from shardkv.cluster.orphan_slots import claims_of, foreign_slots
-from shardkv.cluster.shared_config import Entries, SharedConfig
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.shared.shared_config import Entries, SharedConfig
+from shardkv.cluster.topology.nodes import NodeId, bitmap_of
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.engine.cluster.failover_pause import FailoverPause
 from shardkv.engine.engine import Engine
 from shardkv.engine.unanswered import unanswered

@@ -1,4 +1,4 @@
-"""Stores the cluster's options and users, and sends them to other nodes; see ``shardkv.cluster.shared_config``.
+"""Stores the cluster's options and users, and sends them to other nodes; see ``shardkv.cluster.shared.shared_config``.
 
 They go to a node's client port. It takes them only from a login by the cluster's secret; where the nodes log in as a
 user, from whoever may change them there anyway.
@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Final
 import trio
 from hiredis import HiredisError, Reader
 
-from shardkv.cluster.nodes import FAILING, UNKNOWN_YET
-from shardkv.cluster.shared_config import Entries, SharedConfig, pack
+from shardkv.cluster.shared.shared_config import Entries, SharedConfig, pack
+from shardkv.cluster.topology.nodes import FAILING, UNKNOWN_YET
 from shardkv.config.quoting import to_text
 from shardkv.resp.request_bytes import pack_request
 
@@ -26,7 +26,7 @@ from .peer_replies import read_reply
 
 if TYPE_CHECKING:
     from shardkv.cluster.machine import ClusterMachine
-    from shardkv.cluster.nodes import Node, NodeId
+    from shardkv.cluster.topology.nodes import Node, NodeId
 
     from ..clients.reactor import Reactor
     from ..process.logs import Log

@@ -1,4 +1,4 @@
-"""Makes a primary catch up with the definitions of the other shards; see ``shardkv.cluster.definitions``.
+"""Makes a primary catch up with the definitions of the other shards; see ``shardkv.cluster.shared.definitions``.
 
 A primary that has restarted or was promoted takes over what is newer. One without slots has no say: it takes over the
 cluster's definitions when it joins, when it starts to import slots, and when it gets its first. Of its own it keeps
@@ -14,10 +14,10 @@ from typing import Any, Final
 import trio
 from hiredis import Reader
 
-from shardkv.cluster.definitions import UNKNOWN, Definitions, Entries, Kind, changes, reconciled, unpack_requests
-from shardkv.cluster.nodes import Node
 from shardkv.cluster.proxy.remote_requests import Plan, RemoteRequest, is_refusal
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.shared.definitions import UNKNOWN, Definitions, Entries, Kind, changes, reconciled, unpack_requests
+from shardkv.cluster.topology.nodes import Node
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.persist.rdb.libraries import read_libraries

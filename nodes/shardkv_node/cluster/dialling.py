@@ -17,12 +17,12 @@ from typing import TYPE_CHECKING
 
 import trio
 
-from shardkv.cluster.routing import client_port
+from shardkv.cluster.clients.routing import client_port
 
 from ..clients.dead_links import patience_of, probe_when_idle
 
 if TYPE_CHECKING:
-    from shardkv.cluster.nodes import Node, NodeId
+    from shardkv.cluster.topology.nodes import Node, NodeId
     from shardkv.config import Config
 
     from ..clients.polled import Polled

@@ -36,9 +36,9 @@ from shardkv.cluster.effects import (
     Send,
 )
 from shardkv.cluster.events import Event, LinkId, Ordered, Tick
-from shardkv.cluster.nodes import NodeId
 from shardkv.cluster.orders import AdminCommand
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.nodes import NodeId
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.resp.replies import Reply
 
 from ..process.periodic import Alarm

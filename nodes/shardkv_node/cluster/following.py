@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from shardkv.cluster.nodes import FAILING, Node, NodeId
-from shardkv.cluster.routing import client_port
+from shardkv.cluster.clients.routing import client_port
+from shardkv.cluster.topology.nodes import FAILING, Node, NodeId
 from shardkv.replication.replica import ReplicaLink, State
 from shardkv.replication.stuck_link import OutageWatch, SilenceWatch
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from shardkv.cluster.nodes import NodeId
-from shardkv.cluster.routing import client_port
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.clients.routing import client_port
+from shardkv.cluster.topology.nodes import NodeId
+from shardkv.cluster.topology.view import ClusterView
 
 
 def former_addresses(

@@ -20,8 +20,8 @@ from typing import TYPE_CHECKING
 
 import trio
 
-from shardkv.cluster import nodesconf
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology import nodesconf
+from shardkv.cluster.topology.view import ClusterView
 
 from ..disk.durable_files import close, write_atomically
 from ..process.clock import stopwatch

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from shardkv.cluster.nodes import ALL_SLOTS
-from shardkv.cluster.routing import exported_slots, imported_slots, readable_bitmap, served_bitmap
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.clients.routing import exported_slots, imported_slots, readable_bitmap, served_bitmap
+from shardkv.cluster.topology.nodes import ALL_SLOTS
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.engine.cluster.migration.leaving_slots import leave_slots
 from shardkv.engine.engine import Engine
 

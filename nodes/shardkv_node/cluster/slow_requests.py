@@ -18,7 +18,7 @@ from ..process.clock import stopwatch
 
 if TYPE_CHECKING:
     from shardkv.cluster.machine import ClusterMachine
-    from shardkv.cluster.nodes import NodeId
+    from shardkv.cluster.topology.nodes import NodeId
     from shardkv.declaration.spec import Command
     from shardkv.engine.engine import Engine
     from shardkv.state.session import Session

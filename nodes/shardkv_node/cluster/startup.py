@@ -6,9 +6,9 @@ import secrets
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from shardkv.cluster import nodesconf
-from shardkv.cluster.nodes import MASTER, Node
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology import nodesconf
+from shardkv.cluster.topology.nodes import MASTER, Node
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.config.texts import read_text
 
 from ..disk.durable_files import FileLock

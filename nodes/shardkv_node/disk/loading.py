@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from shardkv.cluster.definitions import Definitions
 from shardkv.cluster.migration import slot_state
+from shardkv.cluster.shared.definitions import Definitions
 from shardkv.config import Config
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from shardkv.cluster.shared_config import Entries, pack, unpack
+from shardkv.cluster.shared.shared_config import Entries, pack, unpack
 from shardkv.config.texts import read_text
 
 from .durable_files import discard, write_atomically

@@ -7,7 +7,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from shardkv.cluster import busy, front
+from shardkv.cluster import busy
+from shardkv.cluster.clients import front
 
 from ..process.clock import stopwatch
 

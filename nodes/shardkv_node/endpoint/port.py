@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from shardkv.cluster import front
-from shardkv.cluster.nodes import FAILING, Node, NodeId
+from shardkv.cluster.clients import front
+from shardkv.cluster.topology.nodes import FAILING, Node, NodeId
 from shardkv.state.mode import Mode
 
 from ..clients.accepting import TOO_MANY, Arrival
@@ -26,7 +26,7 @@ from .listening import Listening
 from .relays import Relays, refuse, speaks_tls
 
 if TYPE_CHECKING:
-    from shardkv.cluster.view import ClusterView
+    from shardkv.cluster.topology.view import ClusterView
     from shardkv.engine.engine import Engine
     from shardkv.state.session import Session
 

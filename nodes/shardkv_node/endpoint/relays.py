@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from shardkv.cluster import front
+from shardkv.cluster.clients import front
 from shardkv.extensions import is_compiled
 
 from ..clients.accepting import keepalive
@@ -30,7 +30,7 @@ from ..process.process import raise_descriptor_limit
 from .pipes import Pipes, TaskPipes
 
 if TYPE_CHECKING:
-    from shardkv.cluster.nodes import Node, NodeId
+    from shardkv.cluster.topology.nodes import Node, NodeId
     from shardkv.config import Config
 
     from ..clients.reactor import Reactor

@@ -8,9 +8,9 @@ import json
 from collections.abc import Callable, Iterator
 from typing import Any, Final, TypeAlias
 
-from shardkv.cluster.nodes import Node, ranges_of
 from shardkv.cluster.peers import Liveness
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.nodes import Node, ranges_of
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.commands.server.info.info import SECTIONS
 from shardkv.engine.engine import Engine
 from shardkv.observation.monitor_line import quoted

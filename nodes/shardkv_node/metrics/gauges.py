@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from shardkv.cluster.nodes import FAILING, NOFAILOVER
+from shardkv.cluster.topology.nodes import FAILING, NOFAILOVER
 from shardkv.engine.engine import Engine
 from shardkv.state.readiness import CheckReason
 

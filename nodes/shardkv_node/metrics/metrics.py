@@ -24,7 +24,7 @@ from prometheus_client.exposition import generate_latest
 from prometheus_client.registry import Collector
 from prometheus_client.samples import Sample
 
-from shardkv.cluster import describe
+from shardkv.cluster.admin import describe
 from shardkv.commands.server.info.info import SECTIONS
 from shardkv.config.quoting import to_bytes
 from shardkv.engine.engine import Engine

@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from typing import Final, TypeAlias
 
 from ..failover.position import Position
-from ..nodes import Leader
 from ..quorum.in_sync import Copy, InSync
+from ..topology.nodes import Leader
 from ..voters.records import VoterList
 
 VERSION: Final = 9

@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from ..nodes import BITMAP_BYTES, MASTER, SLAVE, SLOTS, Leader
-from ..summary import SUMMARY_BYTES
+from ..topology.nodes import BITMAP_BYTES, MASTER, SLAVE, SLOTS, Leader
+from ..topology.summary import SUMMARY_BYTES
 from ..voters.records import ALL_NODES, NO_LIST, VOTERS, VOTERS_MAX, VoterList
 
 if TYPE_CHECKING:

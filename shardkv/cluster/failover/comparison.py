@@ -17,12 +17,12 @@ from math import inf
 from typing import TYPE_CHECKING
 
 from ..bus.messages import StepAside
-from ..nodes import FAIL, FAILING, NOFAILOVER, NodeId
 from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, is_member
 from ..quorum.leading import ask_acceptors
 from ..retries import next_attempt
 from ..timing import INSIST, QUICK_ANSWER, SILENCE, TAKEOVER_PATIENCE
+from ..topology.nodes import FAIL, FAILING, NOFAILOVER, NodeId
 from .position import Position
 from .resignation import ask_member_to_take_over
 from .state import Comparison

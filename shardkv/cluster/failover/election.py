@@ -34,15 +34,15 @@ from typing import TYPE_CHECKING
 
 from ..bus.messages import FORCEACK, AuthAck, AuthRequest, Fail, Header
 from ..effects import Follow
-from ..gossip import ping_without_gossip
-from ..leaders import has_successor
+from ..liveness.gossip import ping_without_gossip
+from ..migration.slot_claims import announce, outranking_owner
 from ..migration.succession import inherit_slots, slot_state_of_shard
-from ..nodes import FAIL, FAILING, MASTER, NOFAILOVER, Leader, Node, NodeId
 from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, may_stand, reason_to_refuse
 from ..retries import next_attempt
-from ..slot_claims import announce, outranking_owner
 from ..timing import ELECTION_ROUND, LOG_INTERVAL, LONGEST_VOTE_LIFE, QUICK_ANSWER, SILENCE, VOTE_LIFE
+from ..topology.leaders import has_successor
+from ..topology.nodes import FAIL, FAILING, MASTER, NOFAILOVER, Leader, Node, NodeId
 from ..voters.acceptors import acceptors
 from ..voters.ballots import ballot_refusal, cast_vote, open_vote
 from ..voters.leases import renew_lease_now

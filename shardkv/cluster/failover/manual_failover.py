@@ -15,14 +15,14 @@ from shardkv.resp.replies import OK, Reply
 
 from ..bus.messages import PAUSED, Header, MfStart, Ping, StepAside
 from ..effects import PauseWrites
-from ..nodes import FAIL, NOFAILOVER, NodeId
+from ..migration.slot_claims import announce, bump_without_consensus
 from ..orders import Failover
 from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, is_member
 from ..quorum.leading import take_over
 from ..quorum.selection import usable
-from ..slot_claims import announce, bump_without_consensus
 from ..timing import ELECTION_ROUND, INSIST, PAUSE_LIFE, SILENCE, STILL_PAUSED
+from ..topology.nodes import FAIL, NOFAILOVER, NodeId
 from ..voters.changes import drop_lost_voters
 from .election import become_primary
 

@@ -13,10 +13,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Alert, Pong
-from ..gossip import ping, ping_without_gossip
-from ..nodes import FAIL
+from ..liveness.gossip import ping, ping_without_gossip
 from ..peers import Peer
 from ..retries import next_renewal
+from ..topology.nodes import FAIL
 
 if TYPE_CHECKING:
     from ..core import Core

@@ -22,14 +22,14 @@ from shardkv.resp.replies import Reply
 
 from ..bus.messages import RESIGNING, Ping, StepAside
 from ..busy import is_busy
-from ..gossip import ping
-from ..nodes import FAIL, FAILING, NOFAILOVER, NodeId
+from ..liveness.gossip import ping
 from ..orders import Failover, Resign
 from ..peers import Peer
 from ..phases import Phase
 from ..quorum.durability import guarding_set, is_member, is_standby, standbys
 from ..quorum.in_sync import Copy
 from ..timing import QUICK_ANSWER, SILENCE, SLOW_ANSWER, UNFOLLOWED
+from ..topology.nodes import FAIL, FAILING, NOFAILOVER, NodeId
 from .manual_failover import fail_over
 
 if TYPE_CHECKING:

@@ -6,8 +6,8 @@ from dataclasses import dataclass, field
 from math import inf
 
 from ..bus.messages import FORCEACK, PAUSED
-from ..nodes import NodeId
 from ..timing import VOTE_LIFE
+from ..topology.nodes import NodeId
 
 
 @dataclass(slots=True)

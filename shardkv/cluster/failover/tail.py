@@ -12,11 +12,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..effects import Fetch, Follow
-from ..gossip import ping_without_gossip
-from ..nodes import FAILING
+from ..liveness.gossip import ping_without_gossip
 from ..peers import Peer
 from ..quorum.durability import guarding_set
 from ..timing import TAIL_PATIENCE
+from ..topology.nodes import FAILING
 from .state import Tail
 
 if TYPE_CHECKING:

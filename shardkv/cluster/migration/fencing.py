@@ -11,9 +11,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ..gossip import ping_without_gossip
+from ..leases.write_lease import is_renewed_since, partners
+from ..liveness.gossip import ping_without_gossip
 from ..voters.leases import renew_lease, renew_lease_now
-from ..write_lease import is_renewed_since, partners
 from .slot_state import SlotState
 from .state import Fence
 

@@ -27,17 +27,17 @@ from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 
 from ..bus.messages import UNSETTLED, Header, OfferOutcome, WithdrawOffer
-from ..confirmation import is_confirmed
-from ..gossip import ping_without_gossip
-from ..nodes import FAILING, PFAIL, NodeId, pack_bitmap, unpack_bitmap
+from ..leases.confirmation import is_confirmed
+from ..liveness.gossip import ping_without_gossip
 from ..orders import DoubtSlots, GiveSlots, OfferSlots, WithdrawSlots
 from ..peers import Peer
 from ..phases import Phase
 from ..retries import next_attempt
-from ..slot_claims import announce
+from ..topology.nodes import FAILING, PFAIL, NodeId, pack_bitmap, unpack_bitmap
 from .fencing import state_of_successors
 from .losses import drop_slots, follow_if_emptied
 from .offers import Offer, Stage
+from .slot_claims import announce
 from .state import Doubt
 
 if TYPE_CHECKING:

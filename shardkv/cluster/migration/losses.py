@@ -15,9 +15,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ..confirmation import is_confirmed
 from ..effects import CountKeys, DropSlots
-from ..nodes import Node, NodeId, bitmap_of, slots_of
+from ..leases.confirmation import is_confirmed
+from ..topology.nodes import Node, NodeId, bitmap_of, slots_of
 
 if TYPE_CHECKING:
     from ..core import Core

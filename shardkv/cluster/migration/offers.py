@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import Enum, auto
 from typing import NamedTuple
 
-from ..nodes import NodeId
+from ..topology.nodes import NodeId
 
 
 class Offer(NamedTuple):

@@ -9,7 +9,7 @@ from typing import Any, Final
 import msgpack
 
 from ...values.corruption import Malformed
-from ..nodes import SLOTS, NodeId, bitmap_of_range, ranges_of
+from ..topology.nodes import SLOTS, NodeId, bitmap_of_range, ranges_of
 from .offers import Offer
 
 #: The AUX field of a snapshot, and the option of REPLCONF.

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
-from ..nodes import NodeId
-from ..view import ClusterView
+from ..topology.nodes import NodeId
+from ..topology.view import ClusterView
 from .offers import Offer
 from .slot_state import SlotState
 

@@ -17,10 +17,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..bus.messages import UNCONFIRMED, Header, Pong
-from ..confirmation import is_confirmed
-from ..gossip import ping_without_gossip
-from ..nodes import Node, bitmap_of, unpack_bitmap
-from ..view import ClusterView
+from ..leases.confirmation import is_confirmed
+from ..liveness.gossip import ping_without_gossip
+from ..topology.nodes import Node, bitmap_of, unpack_bitmap
+from ..topology.view import ClusterView
 from .losses import drop_slots, keep
 
 if TYPE_CHECKING:

@@ -25,12 +25,12 @@ from operator import or_
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Header
-from ..nodes import Node, NodeId, bitmap_of
-from ..slot_claims import Claim, announce, take_slots
-from ..view import ClusterView
+from ..topology.nodes import Node, NodeId, bitmap_of
+from ..topology.view import ClusterView
 from .fencing import state_of_successors, tend_fence
 from .handover import inherit_offers
 from .losses import settle_losses
+from .slot_claims import Claim, announce, take_slots
 from .slot_state import SlotState
 from .taking import complete_taking
 

@@ -16,13 +16,13 @@ from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 
 from ..bus.messages import OfferOutcome, WithdrawOffer
-from ..confirmation import is_confirmed
-from ..nodes import BITMAP_BYTES, NodeId, unpack_bitmap
+from ..leases.confirmation import is_confirmed
 from ..orders import AcceptSlots, TakeSlots
 from ..peers import Peer
 from ..phases import Phase
-from ..slot_claims import announce, announce_soon, bump_without_consensus
+from ..topology.nodes import BITMAP_BYTES, NodeId, unpack_bitmap
 from .fencing import raise_fence, state_of_successors
+from .slot_claims import announce, announce_soon, bump_without_consensus
 
 if TYPE_CHECKING:
     from ..core import Core

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from ...errors import ReplyError
-from ..nodes import NodeId, slots_of
 from ..phases import Phase
-from ..view import ClusterView
+from ..topology.nodes import NodeId, slots_of
+from ..topology.view import ClusterView
 
 if TYPE_CHECKING:
     from ..machine import ClusterMachine

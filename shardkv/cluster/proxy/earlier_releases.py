@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from ...resp.reply_cutter import elements, text_of
-from ..nodes import NodeId
+from ..topology.nodes import NodeId
 from .division import Division, Words, first_error, join_array
 from .remote_requests import Pause, Plan, RemoteRequest, whole
 from .waiting import Timeout, pauses

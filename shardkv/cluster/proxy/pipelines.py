@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from ...resp.reply_cutter import ReplyCutter, elements
-from ..nodes import NodeId
+from ..topology.nodes import NodeId
 from .division import Words
 from .remote_requests import Plan, RemoteRequest, enclose
 

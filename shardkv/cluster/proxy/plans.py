@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from ...resp.reply_cutter import ReplyCutter, elements, text_of
-from ..nodes import FAILING, UNKNOWN_YET
-from ..view import ClusterView
+from ..topology.nodes import FAILING, UNKNOWN_YET
+from ..topology.view import ClusterView
 from .division import Words, first_error, join_array, join_counts
 from .remote_requests import Plan, RemoteRequest, enclose
 

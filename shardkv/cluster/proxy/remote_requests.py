@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Final, NamedTuple, TypeAlias
 
-from ..nodes import Node, NodeId
-from ..view import ClusterView
+from ..topology.nodes import Node, NodeId
+from ..topology.view import ClusterView
 
 #: The most requests, and bytes, of one pipeline that are forwarded together.
 RUN_MAX: Final = 256

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from ...keyspace.slots import key_slot
-from ..nodes import NodeId
+from ..topology.nodes import NodeId
 from .division import Words
 from .plans import Views
 from .remote_requests import Pause, Plan, RemoteRequest, is_refusal, whole

@@ -44,17 +44,17 @@ from typing import TYPE_CHECKING
 from ..bus.messages import SyncAck, SyncRequest
 from ..bus.validation import valid_id
 from ..busy import is_busy
-from ..leaders import has_successor
 from ..timing import LEASE_MAX
+from ..topology.leaders import has_successor
 from ..voters.records import ALL_NODES
 from .in_sync import Copy, InSync
 from .state import Standbys
 
 if TYPE_CHECKING:
     from ..core import Core
-    from ..nodes import Node, NodeId
     from ..peers import Peer
-    from ..view import ClusterView
+    from ..topology.nodes import Node, NodeId
+    from ..topology.view import ClusterView
 
 
 def guarding_set(core: Core) -> InSync | None:

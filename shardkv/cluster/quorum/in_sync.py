@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from ...extensions import SharedField
-from ..nodes import NodeId
+from ..topology.nodes import NodeId
 
 
 class Copy(NamedTuple):

@@ -14,9 +14,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..bus.messages import SyncAck, SyncRequest
-from ..nodes import FAILING
 from ..retries import next_attempt, next_renewal
 from ..timing import GATHERING, INSTANT, RENEWAL
+from ..topology.nodes import FAILING
 from ..voters.acceptors import acceptors
 from .durability import evidence, guarding_set, learn, promise_against
 from .in_sync import Copy, InSync
@@ -32,8 +32,8 @@ from .selection import choose, note_choice, usable
 
 if TYPE_CHECKING:
     from ..core import Core
-    from ..nodes import NodeId
     from ..peers import Peer
+    from ..topology.nodes import NodeId
 
 _NEVER = float("inf")
 

@@ -17,7 +17,7 @@ from .state import Backing
 
 if TYPE_CHECKING:
     from ..core import Core
-    from ..nodes import NodeId
+    from ..topology.nodes import NodeId
 
 
 def forget_answers(core: Core) -> None:

@@ -21,10 +21,10 @@ from dataclasses import replace
 from math import inf
 from typing import TYPE_CHECKING
 
+from ..leases.write_lease import leased_until
 from ..phases import Phase
 from ..timing import FIRST_REPLY, GATHERING, RENEWAL, SLOW_ANSWER
 from ..voters.acceptors import is_majority_reachable
-from ..write_lease import leased_until
 from .in_sync import AwaitCopies, Copy
 from .leading import awaits_replicas, cannot_change_set
 from .lease import leads_until

@@ -16,8 +16,8 @@ from math import inf
 from typing import TYPE_CHECKING
 
 from ..busy import is_busy
-from ..nodes import NOFAILOVER
 from ..timing import FIRST_TRIAL, FORGIVEN, LONGEST_TRIAL, SILENCE, STALL_SECONDS, TRIAL
+from ..topology.nodes import NOFAILOVER
 from .in_sync import Copy, CopyState
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from ..bus.messages import SyncRequest
 from ..effects import AwaitCopies
-from ..nodes import NodeId
+from ..topology.nodes import NodeId
 from .in_sync import Copy, InSync
 
 

@@ -23,12 +23,12 @@ from __future__ import annotations
 from collections.abc import Collection, Container, Mapping
 from typing import TYPE_CHECKING
 
-from ..nodes import FAILING, HANDSHAKE, NodeId
+from ..topology.nodes import FAILING, HANDSHAKE, NodeId
 from .records import ALL_NODES, SWITCHING, VOTERS
 
 if TYPE_CHECKING:
     from ..core import Core
-    from ..view import ClusterView
+    from ..topology.view import ClusterView
 
 
 def acceptors(view: ClusterView) -> Collection[NodeId]:

@@ -16,7 +16,7 @@ from .records import NO_LIST, VoterList
 
 if TYPE_CHECKING:
     from ..core import Core
-    from ..nodes import NodeId
+    from ..topology.nodes import NodeId
 
 
 def ballot_refusal(core: Core, candidate: NodeId, epoch: int, theirs: VoterList | None, shard: str = "") -> str:

@@ -24,12 +24,12 @@ from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 
 from ..bus.messages import Pong, VotersAck, VotersRequest
-from ..nodes import FAILING, HANDSHAKE, NodeId
+from ..leases.write_lease import leased_until
 from ..quorum.durability import has_stored, learn
 from ..quorum.leading import ask_anew
 from ..retries import next_attempt
 from ..timing import ELECTION_ROUND, GIVE_UP
-from ..write_lease import leased_until
+from ..topology.nodes import FAILING, HANDSHAKE, NodeId
 from .acceptors import are_majority, next_acceptors
 from .ballots import ballot_refusal, cast_vote
 from .leases import backed_until

@@ -20,9 +20,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..bus.messages import LeaseGrant, LeaseRequest, Pong
-from ..nodes import Node, NodeId
 from ..retries import next_attempt, on_beat
 from ..timing import DRIFT, LEASE_MAX, RENEWAL
+from ..topology.nodes import Node, NodeId
 from .ballots import open_vote
 from .records import Holder
 

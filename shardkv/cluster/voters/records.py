@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from ..nodes import NodeId
+from ..topology.nodes import NodeId
 
 VOTERS_MAX: Final = 99
 """The most voters that a cluster can have. The limit is low because every bus message carries the list."""

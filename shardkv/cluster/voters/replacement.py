@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ..nodes import FAILING, HANDSHAKE, Node, NodeId
-from ..view import ClusterView
+from ..topology.nodes import FAILING, HANDSHAKE, Node, NodeId
+from ..topology.view import ClusterView
 
 
 def voters_without(view: ClusterView, leaving: NodeId) -> tuple[NodeId, ...]:

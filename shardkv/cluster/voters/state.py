@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from ..nodes import NodeId
 from ..quorum.in_sync import InSync
+from ..topology.nodes import NodeId
 from .records import NO_LIST, VoterList
 
 

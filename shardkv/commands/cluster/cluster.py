@@ -5,9 +5,9 @@ Outside cluster mode all subcommands return the same error.
 
 from __future__ import annotations
 
-from ...cluster import describe
+from ...cluster.admin import describe
 from ...cluster.migration.tasks import info_fields
-from ...cluster.nodes import SLOTS
+from ...cluster.topology.nodes import SLOTS
 from ...declaration.flags import Doc, Flags
 from ...declaration.grammar import integer, value
 from ...declaration.spec import command, container

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ...cluster.shared_config import DELETED, Kind, values_of
+from ...cluster.shared.shared_config import DELETED, Kind, values_of
 from ...config.quoting import to_bytes, to_text
 from ...declaration.flags import Flags
 from ...declaration.grammar import flag, one_of, value

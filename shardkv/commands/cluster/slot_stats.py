@@ -8,7 +8,7 @@ from itertools import islice
 from typing import Final, TypeAlias
 
 from ...cluster import orders
-from ...cluster.nodes import ranges_of
+from ...cluster.topology.nodes import ranges_of
 from ...declaration.flags import Flags
 from ...declaration.grammar import block, flag, integer, maybe, one_of, value
 from ...declaration.spec import command

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any, Final
 
-from ...cluster.definitions import Kind
+from ...cluster.shared.definitions import Kind
 from ...declaration.flags import AtIndex, Flags, KeyNum, KeySpec, KeyUse
 from ...declaration.grammar import Arg, flag, integer, key, maybe, one_of, value
 from ...declaration.reach import Reach

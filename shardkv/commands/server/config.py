@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ...acl.users import DEFAULT
-from ...cluster.shared_config import Kind, Name
+from ...cluster.shared.shared_config import Kind, Name
 from ...config import Config
 from ...config.quoting import to_bytes, to_text
 from ...config.schema import IMMUTABLE, set_failed

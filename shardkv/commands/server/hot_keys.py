@@ -7,8 +7,8 @@ from functools import partial
 from itertools import chain, islice
 from typing import Any, Final
 
-from ...cluster.nodes import ranges_of
 from ...cluster.orders import slot_number
+from ...cluster.topology.nodes import ranges_of
 from ...declaration.flags import Flags
 from ...declaration.grammar import block, flag, integer, maybe
 from ...declaration.spec import command, container

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
-from ...cluster.definitions import Definitions
 from ...cluster.migration import slot_state
+from ...cluster.shared.definitions import Definitions
 from ...declaration.flags import Doc, Flags
 from ...declaration.grammar import block, flag, integer, maybe, one_of, value
 from ...declaration.reach import Reach

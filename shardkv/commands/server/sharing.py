@@ -1,4 +1,4 @@
-"""Makes the effect of CONFIG SET and ACL the whole cluster's; see ``shardkv.cluster.shared_config``.
+"""Makes the effect of CONFIG SET and ACL the whole cluster's; see ``shardkv.cluster.shared.shared_config``.
 
 A command first changes this node as it does a standalone server. What that has led to is then recorded and sent.
 """
@@ -10,7 +10,7 @@ from typing import Final, TypeVar
 
 from ...acl.user import User
 from ...acl.users import DEFAULT
-from ...cluster.shared_config import DELETED, Kind, Name
+from ...cluster.shared.shared_config import DELETED, Kind, Name
 from ...config import Config
 from ...config.quoting import to_bytes, to_text
 from ...errors import ReplyError

@@ -11,7 +11,16 @@ from typing import Final
 from ...acl.rules import RuleFault
 from ...acl.user import User
 from ...acl.users import DEFAULT
-from ...cluster.shared_config import CONFIRMED, DELETED, Entries, Kind, dropped_by, passwords_in, unpack, values_of
+from ...cluster.shared.shared_config import (
+    CONFIRMED,
+    DELETED,
+    Entries,
+    Kind,
+    dropped_by,
+    passwords_in,
+    unpack,
+    values_of,
+)
 from ...commands.cluster.cluster import cluster_port
 from ...commands.server.config import set_options
 from ...config import Config

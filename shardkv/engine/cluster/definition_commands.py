@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from ...cluster.definitions import Definitions
+from ...cluster.shared.definitions import Definitions
 from ...declaration.flags import Flags
 from ...declaration.spec import make_command
 from ...errors import ReplyError

@@ -32,8 +32,8 @@ from ...state.sharding.ways import Way
 from .blessed_scan import scan_blessed
 
 if TYPE_CHECKING:
-    from ...cluster.nodes import NodeId
-    from ...cluster.view import ClusterView
+    from ...cluster.topology.nodes import NodeId
+    from ...cluster.topology.view import ClusterView
 
 
 class Planner:

@@ -42,7 +42,7 @@ from .transactions.messages import Watch
 from .transactions.plans import has_effects
 
 if TYPE_CHECKING:
-    from ...cluster.nodes import NodeId
+    from ...cluster.topology.nodes import NodeId
     from ...state.context import Context
 
 _UNTRACKED_WRITES: Final = "ERR %s cannot track writes that cluster-proxy forwarded to other nodes"

@@ -16,7 +16,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from ...cluster.nodes import FAILING, UNKNOWN_YET
+from ...cluster.topology.nodes import FAILING, UNKNOWN_YET
 from ...state.sharding.sharding import identity_of
 from .transactions.host import Host, Waits
 from .transactions.messages import YES, AboutScans, Answer, Truth, Words

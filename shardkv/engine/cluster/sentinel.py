@@ -14,11 +14,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
-from ...cluster import front
-from ...cluster.nodes import FAILING, UNKNOWN_YET, Node
+from ...cluster.clients import front
+from ...cluster.clients.routing import client_port
 from ...cluster.orders import NoteDiscovery
-from ...cluster.routing import client_port
 from ...cluster.settings import Endpoint
+from ...cluster.topology.nodes import FAILING, UNKNOWN_YET, Node
 from ...config.quoting import to_bytes, to_text
 from ...declaration.flags import Flags
 from ...declaration.spec import make_command
@@ -29,7 +29,7 @@ from ...state.context import Context
 from ...state.session import Session
 
 if TYPE_CHECKING:
-    from ...cluster.view import ClusterView
+    from ...cluster.topology.view import ClusterView
 
 #: How many other nodes SENTINEL SENTINELS lists at most. Clients connect to all of them.
 _LISTED_MAX: Final = 8

@@ -23,7 +23,7 @@ from .transactions.host import Host, Waits
 from .transactions.messages import DONE, LATER, Adjust, Answer, Interest, Listen, Mark, Message, Track, Words
 
 if TYPE_CHECKING:
-    from ...cluster.nodes import NodeId
+    from ...cluster.topology.nodes import NodeId
     from ...state.session import Session
 
 #: A connection cannot track both keys and prefixes, so there are two.

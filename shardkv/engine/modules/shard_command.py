@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from ...acl.selector import Selector
-from ...cluster.nodes import bitmap_of
+from ...cluster.topology.nodes import bitmap_of
 from ...declaration.flags import Flags
 from ...declaration.spec import make_command
 from ...errors import SyntaxFault

@@ -7,7 +7,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
-from ...cluster.nodes import ALL_SLOTS, ranges_of
+from ...cluster.topology.nodes import ALL_SLOTS, ranges_of
 from ...config import Config
 from ...config.schema import Table
 from ...errors import ReplyError

@@ -17,9 +17,9 @@ from typing import Any, Final, NamedTuple, TypeAlias
 from hiredis import Reader
 
 from ...acl.user import User
-from ...cluster.nodes import UNKNOWN_YET, Node
 from ...cluster.proxy.plans import Views, shard_slots, to_spares
 from ...cluster.proxy.remote_requests import Pause, Plan, RemoteRequest
+from ...cluster.topology.nodes import UNKNOWN_YET, Node
 from ...errors import ReplyError
 from ...resp.encoder import encode, encode_error
 from ...resp.replies import OK

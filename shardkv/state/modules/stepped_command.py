@@ -9,7 +9,7 @@ from __future__ import annotations
 from math import inf
 from typing import Any, Final
 
-from ...cluster.routing import IN_DOUBT
+from ...cluster.clients.routing import IN_DOUBT
 from ...errors import ReplyError
 from ...keyspace.slots import key_slot
 from ...observation.latency import HANDOVER_WAIT, LOCK_WAIT

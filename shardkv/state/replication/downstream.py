@@ -7,8 +7,8 @@ from collections.abc import Callable
 from math import inf
 from typing import TYPE_CHECKING
 
-from ...cluster.nodes import FAIL
 from ...cluster.quorum.in_sync import AwaitCopies, Copy, CopyState
+from ...cluster.topology.nodes import FAIL
 from ...config import Config
 from ...errors import ReplyError
 from ...extensions import SharedField

@@ -1,11 +1,11 @@
-"""Reads and replaces the definitions of this node; see ``shardkv.cluster.definitions``."""
+"""Reads and replaces the definitions of this node; see ``shardkv.cluster.shared.definitions``."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
-from ...cluster.definitions import UNKNOWN, Definitions, Entries, Entry, Kind, Name, Request
+from ...cluster.shared.definitions import UNKNOWN, Definitions, Entries, Entry, Kind, Name, Request
 from ...errors import ReplyError
 from ...scripting.shebang import library_name
 from .revisions import replicated

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from ...cluster.nodes import bitmap_of, ranges_of
+from ...cluster.topology.nodes import bitmap_of, ranges_of
 from ...keyspace.slots import SLOT_COUNT, key_slot
 from ...observation.latency import HANDOVER_WAIT
 from ..session import Session

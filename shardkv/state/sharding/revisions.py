@@ -1,4 +1,4 @@
-"""Counts the changes of each definition on a node of a cluster; see ``shardkv.cluster.definitions``.
+"""Counts the changes of each definition on a node of a cluster; see ``shardkv.cluster.shared.definitions``.
 
 Replicas and the AOF count for themselves as they apply the commands. Revisions that are set rather than counted reach
 them by ``replicated``.
@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from ...cluster.definitions import UNKNOWN, Definitions, Entries, Entry, Kind, Name
+from ...cluster.shared.definitions import UNKNOWN, Definitions, Entries, Entry, Kind, Name
 from ...config import Config
 
 #: How many dropped names are remembered.

@@ -1,10 +1,10 @@
-"""Where a request belongs in the cluster: the engine's side of ``shardkv.cluster.routing``."""
+"""Where a request belongs in the cluster: the engine's side of ``shardkv.cluster.clients.routing``."""
 
 from __future__ import annotations
 
 from typing import Any, Final
 
-from ...cluster.routing import RequestTraits, redirect, refuse_waiting, route
+from ...cluster.clients.routing import RequestTraits, redirect, refuse_waiting, route
 from ...declaration.reach import Reach
 from ...declaration.spec import Command
 from ...errors import ReplyError

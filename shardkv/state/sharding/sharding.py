@@ -25,7 +25,7 @@ from .revisions import Revisions
 from .slot_maps import SlotMaps
 
 if TYPE_CHECKING:
-    from ...cluster.view import ClusterView
+    from ...cluster.topology.view import ClusterView
 
 #: How many clients that have fetched the slot map are remembered.
 _MAP_READERS_MAX: Final = 4096

@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple
 
-from ...cluster import describe
+from ...cluster.admin import describe
 from ...resp.encoder import encode
 from ...resp.replies import Encoded, Reply, Verbatim
 
 if TYPE_CHECKING:
     from ...cluster.machine import ClusterMachine
     from ...cluster.settings import Settings
-    from ...cluster.view import ClusterView
+    from ...cluster.topology.view import ClusterView
 
 
 class SlotMap(NamedTuple):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from random import Random
 
-from shardkv.cluster.nodes import SLOTS
+from shardkv.cluster.topology.nodes import SLOTS
 from tests.faults.storm import Storm
 from tests.faults.world import NODE_TIMEOUT_MS, TAGS
 from tests.support.processes import Server, wait_for

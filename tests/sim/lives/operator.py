@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from shardkv.cluster.nodes import HANDSHAKE
 from shardkv.cluster.orders import Failover, ForgetNode, Replicate, SetSlotStable, SetVoters
+from shardkv.cluster.topology.nodes import HANDSHAKE
 from shardkv.resp.replies import OK
 from tests.sim.lives.world import MOST_NODES
 

@@ -11,9 +11,9 @@ from random import Random
 from shardkv.cluster.bus.messages import needs_current_offset
 from shardkv.cluster.effects import CountKeys, Follow
 from shardkv.cluster.events import Received
-from shardkv.cluster.nodes import SLOTS, slots_of
+from shardkv.cluster.leases.write_lease import leased_until
 from shardkv.cluster.orders import AddSlots, Replicate, SetConfigEpoch
-from shardkv.cluster.write_lease import leased_until
+from shardkv.cluster.topology.nodes import SLOTS, slots_of
 from shardkv.errors import ReplyError
 from tests.sim.durable_world import STEP
 from tests.sim.lives.branches import branches_in

@@ -14,8 +14,8 @@ from shardkv.cluster import busy
 from shardkv.cluster.bus.messages import needs_current_offset
 from shardkv.cluster.effects import Fetch, Follow
 from shardkv.cluster.events import Hinted, LinkLost, Received
+from shardkv.cluster.leases.write_lease import leased_until
 from shardkv.cluster.timing import HINT_INTERVAL, SLOWEST_PROGRESS
-from shardkv.cluster.write_lease import leased_until
 from shardkv.replication.replica import ReplicaLink, Settings, State
 from shardkv.replication.stuck_link import SilenceWatch
 from tests.sim.conftest import NODE_TIMEOUT

@@ -9,7 +9,7 @@ from shardkv_cli.admin import main
 from shardkv_testing.cluster import Cluster
 from shardkv_testing.server import Server
 
-from shardkv.cluster.definitions import Definitions
+from shardkv.cluster.shared.definitions import Definitions
 from tests.support.processes import wait_for
 from tests.types.search.shop import at
 from tests.unit.test_definitions import CHANGED, CREATED, library

@@ -18,7 +18,7 @@ from shardkv_node.metrics.history import STEP_SECONDS
 from shardkv_node.metrics.page import FOLDER
 from shardkv_node.metrics.server import MetricsServer
 
-from shardkv.cluster.nodes import bitmap_of_range
+from shardkv.cluster.topology.nodes import bitmap_of_range
 from tests.support.browser import Browser
 from tests.support.browser_tools import chromium
 from tests.support.engine_client import EngineClient

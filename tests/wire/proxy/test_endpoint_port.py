@@ -17,7 +17,7 @@ from redis.retry import Retry
 from redis.sentinel import Sentinel
 from shardkv_testing.cluster import Cluster
 
-from shardkv.cluster import front
+from shardkv.cluster.clients import front
 from tests.support.certificates import Authority
 from tests.support.endpoints import endpoint_of, front_of, info_of
 from tests.support.ports import free_port

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from shardkv.cluster.front import FRONT_SLOT
+from shardkv.cluster.clients.front import FRONT_SLOT
 
 from ..survey import NodeReport
 from ..view import to_ranges

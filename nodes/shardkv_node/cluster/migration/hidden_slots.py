@@ -11,8 +11,8 @@ from itertools import filterfalse
 
 from shardkv.cluster.events import Emptied, Event, KeysLeft, Strayed
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.nodes import bitmap_of, slots_of
-from shardkv.cluster.view import ClusterView
+from shardkv.cluster.topology.nodes import bitmap_of, slots_of
+from shardkv.cluster.topology.view import ClusterView
 from shardkv.engine.engine import Engine
 
 from .slot_deletion import SlotDeleter

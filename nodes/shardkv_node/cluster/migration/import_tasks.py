@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 import trio
 
 from shardkv.cluster.migration.tasks import NO_ROOM, MigrationTask, source_of
-from shardkv.cluster.nodes import ranges_of
+from shardkv.cluster.topology.nodes import ranges_of
 from shardkv.errors import ReplyError
 
 from ...process import clock

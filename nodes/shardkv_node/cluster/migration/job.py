@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from shardkv.cluster.nodes import ranges_of
+from shardkv.cluster.topology.nodes import ranges_of
 
 from ...process import clock
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.migration.slot_state import SlotState
-from shardkv.cluster.nodes import FAILING
+from shardkv.cluster.topology.nodes import FAILING
 from shardkv.engine.engine import Engine
 
 

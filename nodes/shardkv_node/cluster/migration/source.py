@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from shardkv.cluster.definitions import Definitions, Kind
 from shardkv.cluster.migration.offers import Offer, Stage
-from shardkv.cluster.nodes import slots_of
 from shardkv.cluster.orders import AdminCommand, DoubtSlots, GiveSlots, OfferSlots, WithdrawSlots
+from shardkv.cluster.shared.definitions import Definitions, Kind
+from shardkv.cluster.topology.nodes import slots_of
 from shardkv.engine.cluster.migration.outgoing_slots import SYNCSLOTS, OutgoingSlots
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError

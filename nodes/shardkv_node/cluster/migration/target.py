@@ -10,8 +10,8 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from shardkv.cluster.migration.tasks import is_serving
-from shardkv.cluster.nodes import slots_of
 from shardkv.cluster.orders import TakeSlots
+from shardkv.cluster.topology.nodes import slots_of
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.state.session import Session

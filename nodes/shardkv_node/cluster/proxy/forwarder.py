@@ -23,8 +23,8 @@ from .links import Delivery, Link, LinkProtocol
 from .pool import Pool
 
 if TYPE_CHECKING:
-    from shardkv.cluster.nodes import Node, NodeId
-    from shardkv.cluster.view import ClusterView
+    from shardkv.cluster.topology.nodes import Node, NodeId
+    from shardkv.cluster.topology.view import ClusterView
     from shardkv.config import Config
     from shardkv.state.session import Session
 

@@ -20,7 +20,7 @@ from shardkv.resp.reply_cutter import NotAReply, ReplyCutter
 from ...platforms import seconds_unanswered
 
 if TYPE_CHECKING:
-    from shardkv.cluster.nodes import Node, NodeId
+    from shardkv.cluster.topology.nodes import Node, NodeId
 
     from ...clients.polled import Polled
     from ...clients.reactor import Reactor

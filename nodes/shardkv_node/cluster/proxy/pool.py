@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 import trio
 
-from shardkv.cluster.nodes import PFAIL
+from shardkv.cluster.topology.nodes import PFAIL
 
 from ...process.periodic import repeat
 from .links import Link, LinkProtocol
 
 if TYPE_CHECKING:
-    from shardkv.cluster.nodes import Node, NodeId
-    from shardkv.cluster.view import ClusterView
+    from shardkv.cluster.topology.nodes import Node, NodeId
+    from shardkv.cluster.topology.view import ClusterView
     from shardkv.state.session import Session
 
     from ...clients.reactor import Reactor

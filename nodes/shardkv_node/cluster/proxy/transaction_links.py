@@ -12,8 +12,8 @@ from .forwarder import connection_refused
 from .links import Delivery, Link, LinkProtocol
 
 if TYPE_CHECKING:
-    from shardkv.cluster.nodes import NodeId
-    from shardkv.cluster.view import ClusterView
+    from shardkv.cluster.topology.nodes import NodeId
+    from shardkv.cluster.topology.view import ClusterView
     from shardkv.engine.cluster.transactions.machine import Machine
 
     from ...clients.reactor import Reactor

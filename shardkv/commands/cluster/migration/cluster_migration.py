@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from ....cluster.migration.tasks import MigrationTask, source_of
-from ....cluster.nodes import ranges_of, slots_of
 from ....cluster.orders import slot_number
+from ....cluster.topology.nodes import ranges_of, slots_of
 from ....declaration.flags import Flags
 from ....declaration.grammar import block, flag, integer, maybe, one_of, value
 from ....declaration.spec import command

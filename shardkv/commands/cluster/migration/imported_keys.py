@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ....cluster.nodes import bitmap_of
+from ....cluster.topology.nodes import bitmap_of
 from ....errors import ReplyError
 from ....keyspace.extended_values import is_extended
 from ....keyspace.slots import key_slot

@@ -7,7 +7,7 @@ from typing import Final
 
 import msgpack
 
-from ....cluster.nodes import bitmap_of
+from ....cluster.topology.nodes import bitmap_of
 from ....declaration.flags import Flags
 from ....declaration.parsing import Body
 from ....declaration.spec import Command

@@ -18,9 +18,9 @@ from __future__ import annotations
 from typing import Final
 
 from ....cluster import orders
-from ....cluster.definitions import Definitions
 from ....cluster.migration.tasks import NO_ROOM, is_serving
-from ....cluster.nodes import ranges_of
+from ....cluster.shared.definitions import Definitions
+from ....cluster.topology.nodes import ranges_of
 from ....declaration.flags import Flags
 from ....declaration.grammar import block, flag, integer, maybe, value
 from ....declaration.spec import command

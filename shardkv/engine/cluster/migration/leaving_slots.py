@@ -6,8 +6,8 @@ created on the other node as soon as its slot is migrating.
 
 from __future__ import annotations
 
-from ....cluster.nodes import bitmap_of
-from ....cluster.view import ClusterView
+from ....cluster.topology.nodes import bitmap_of
+from ....cluster.topology.view import ClusterView
 from ....keyspace.slots import key_slot
 from ....state.context import Context
 

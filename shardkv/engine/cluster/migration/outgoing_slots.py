@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgpack
 
-from ....cluster.nodes import slots_of
+from ....cluster.topology.nodes import slots_of
 from ....commands.cluster.migration.imported_writes import command_of, is_replayable
 from ....commands.cluster.migration.usage import pack_usage
 from ....commands.keys.links import linked_keys

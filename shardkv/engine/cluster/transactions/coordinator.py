@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Final
 
-from ....cluster.nodes import unpack_bitmap
+from ....cluster.topology.nodes import unpack_bitmap
 from ....keyspace.slot_tags import tag_of_slot
 from ....keyspace.slots import key_slot
 from ....resp.encoder import encode_error
@@ -43,7 +43,7 @@ from .messages import (
 from .record import VERSION, Record
 
 if TYPE_CHECKING:
-    from ....cluster.nodes import NodeId
+    from ....cluster.topology.nodes import NodeId
 
 #: The key that a script locks first if it may lock keys on demand. Its slot is the first in lock order.
 SCRIPT_LOCK: Final = b"{%b} token for scripts" % tag_of_slot(0)

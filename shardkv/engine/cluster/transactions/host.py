@@ -20,8 +20,8 @@ from .messages import LATER, Answer, Message, Notice, Refused, Silent, Unknown, 
 from .wire import decode_answers, make_packer
 
 if TYPE_CHECKING:
-    from ....cluster.nodes import NodeId
-    from ....cluster.view import ClusterView
+    from ....cluster.topology.nodes import NodeId
+    from ....cluster.topology.view import ClusterView
     from ....state.context import Context
     from ....state.session import Session
 

@@ -33,7 +33,7 @@ from .plans import (
 from .scripts import Scripts
 
 if TYPE_CHECKING:
-    from ....cluster.nodes import NodeId
+    from ....cluster.topology.nodes import NodeId
     from .record import Record
 
 _UNBLOCKED: Final = encode_error("UNBLOCKED client unblocked via CLIENT UNBLOCK")

@@ -71,8 +71,8 @@ from .waiters import Waiters
 from .wire import decode_message, decode_notice
 
 if TYPE_CHECKING:
-    from ....cluster.nodes import NodeId
-    from ....cluster.view import ClusterView
+    from ....cluster.topology.nodes import NodeId
+    from ....cluster.topology.view import ClusterView
     from ....state.context import Context
     from ....state.session import Session
 

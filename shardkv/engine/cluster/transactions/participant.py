@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from ....cluster.nodes import pack_bitmap
+from ....cluster.topology.nodes import pack_bitmap
 from ....keyspace.slots import key_slot
 from ....observation.latency import LOCK_WAIT
 from ....state.sharding.locks import EVERYTHING, STUCK_MS, Claim, Hold

@@ -1,7 +1,7 @@
 """How commands reach all shards, and how every node of a cluster gets the same definitions.
 
 A change of an index, alias, synonym or dictionary is sent to all primaries as ``_FT.DEFINE``. How one that has
-missed a change catches up is described in ``shardkv.cluster.definitions``.
+missed a change catches up is described in ``shardkv.cluster.shared.definitions``.
 
 Results that tie are ordered by shard, so pages hold each row once whichever node is asked. A key counts twice only
 while it exists on two nodes, after MIGRATE with COPY or one that timed out.
@@ -18,7 +18,7 @@ from typing import Any, Final, TypeAlias
 
 from msgpack import packb, unpackb
 
-from shardkv.cluster.definitions import UNKNOWN, changes, unpack_requests
+from shardkv.cluster.shared.definitions import UNKNOWN, changes, unpack_requests
 from shardkv.module import OK, AskShards, Context, Flags, Malformed, ReplyError
 from shardkv.resp.replies import Reply
 from shardkv.state.modules.shards import common_reply

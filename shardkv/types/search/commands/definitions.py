@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from functools import wraps
 from typing import TYPE_CHECKING, Final
 
-from shardkv.cluster.definitions import Kind
+from shardkv.cluster.shared.definitions import Kind
 from shardkv.declaration.grammar import block, double, flag, integer, maybe, one_of, value
 from shardkv.module import OK, Context, ReplyError
 from shardkv.resp.replies import Reply, SetReply

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from shardkv.cluster.definitions import Kind
+from shardkv.cluster.shared.definitions import Kind
 from shardkv.declaration.grammar import block, flag, integer, maybe, one_of, value
 from shardkv.module import Context
 from shardkv.resp.replies import Reply, SetReply

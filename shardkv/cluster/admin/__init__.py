@@ -1,0 +1,1 @@
+"""The CLUSTER commands that change or describe the state of a node."""

@@ -1,0 +1,1 @@
+"""Until when a primary may act for its shard, and what other nodes have promised it."""

@@ -1,0 +1,44 @@
+"""Decides whether a primary is *confirmed*, which means that no other node can have replaced it.
+
+A primary that has restarted, has lost its lease or has just been elected may be out of date without knowing it. Until
+it is confirmed, it asks for no offer's outcome, deletes no slot's keys, and gives no replica a full sync. It raises its
+config epoch or takes a slot only by an operator's command. Its headers have the flag UNCONFIRMED, so other shards give
+up nothing on its word either.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ..quorum.lease import leads_until
+from .write_lease import leased_until
+
+if TYPE_CHECKING:
+    from ..core import Core
+
+NO_LEASE = "most voters have not confirmed that it is the primary"
+NO_LEADERSHIP = "no majority of nodes agrees which copies are in sync"
+
+
+def why_unconfirmed(core: Core, now: float) -> str:
+    """Return why this node may not decide for its shard now, or an empty string if it may."""
+    view, lead = core.view, core.leadership
+    if view.me.is_replica or view.is_replaced(view.me):
+        return "another node leads its shard"
+    if core.data.loading:
+        return "it is loading its data"
+    if not core.needs_lease:
+        return ""
+    if core.comparison.pending:
+        return core.comparison.reason or "it has just started"
+    if now >= leased_until(core):
+        return NO_LEASE
+    # A new leader needs its replicas for its first in-sync set, so it is confirmed before it has recorded one.
+    if core.settings.quorum and not (now < leads_until(core) if lead.recorded else lead.term):
+        return NO_LEADERSHIP
+    return ""
+
+
+def is_confirmed(core: Core) -> bool:
+    """Whether this node may decide for its shard now."""
+    return not why_unconfirmed(core, core.now)

@@ -1,0 +1,40 @@
+"""Notices that this node has stood still, for example inside a slow request.
+
+A node knows that from an event that comes long after its deadline. It does not count that time against its peers, whose
+answers may be waiting in its sockets. A little of each stall does count, so that a node that is always late still
+notices failures.
+
+A node that is short of CPU may never stand still for long, but all its timers fire late. ``Core.lateness`` says by how
+much. The node waits that much longer before it suspects a peer, replaces a link or repeats a request, because each of
+those adds to the load. Lateness never extends a lease.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ..timing import LATE, RENEWAL, STALL_SECONDS
+
+if TYPE_CHECKING:
+    from ..core import Core
+
+
+def measure_lateness(core: Core, due: float) -> None:
+    """Count a timer that was due at this time. It weighs as much as all earlier ones, so a single stall soon fades."""
+    before, timeout = core.lateness, core.settings.node_timeout
+    core.lateness = (before + min(core.now - due, timeout)) / 2
+    if before < timeout * RENEWAL <= core.lateness:
+        core.log(
+            "notice", f"This node's timers are {core.now - due:.1f} s late. It is short of CPU, or has stood still."
+        )
+
+
+def discount_stall(core: Core, deadline: float) -> None:
+    """Excuse the peers if the present event is late. Called before every event."""
+    seconds = core.now - deadline - min(STALL_SECONDS, core.settings.node_timeout * LATE)
+    if seconds > 0:
+        core.stalled_until = core.now
+        core.replies.record_delay(core.now)
+        for peer in core.peers.values():
+            since = max(peer.excused_until, peer.pings.unanswered_since, peer.arrivals.last_on_outbound)
+            peer.excused_until = min(since + seconds, core.now)

@@ -1,0 +1,1 @@
+"""Which processes belong to the cluster, how they find each other, and which shard a replica serves."""

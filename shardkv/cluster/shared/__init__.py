@@ -1,0 +1,1 @@
+"""The options, users and definitions that all nodes have in common."""
