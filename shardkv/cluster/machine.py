@@ -21,26 +21,18 @@ on its outbound link, and replies return on the same link. The machine numbers o
 (negative). A node met by address has a temporary id and the HANDSHAKE flag until it replies on the outbound link with
 its real id.
 
-These modules share one ``Core`` and do not import this one:
+The rules share one ``Core``. Each of these may import only those below it, which pyproject.toml enforces:
 
-- ``message_handling``, ``administration``: incoming messages, and CLUSTER commands
-- ``links``, ``pacing``, ``watching``, ``gossip``: when to connect, whom to ping, and what the pings tell
-- ``routine``: the events after which no rule has anything to do
-- ``admission``: who may join a cluster that has a password
-- ``clones``: which of two processes with one node ID counts
-- ``busy``, ``retries``, ``stalls``: peers that are slow to answer, and the times when this node is
-- ``addresses``, ``discovery``: address changes, and rediscovery after all addresses have changed
-- ``failure_detection``: PFAIL, FAIL and the cluster state
-- ``leaders``, ``confirmation``: who leads each shard, and when that node may decide for it
-- ``serving``: who may serve. It calls the steps of these three in order:
-
-  - ``failover``: elections, manual failovers, and which copy wins after a restart
-  - ``voters``, ``write_lease``: who counts for a majority, and until when a primary may accept writes
-  - ``quorum``: the in-sync set, and which replies may be sent
-
-- ``slot_claims``, ``migration``: slots and epochs, and slots that move
-- ``replica_reads``: the staleness bound for replica reads
-- ``replica_migration``: moving replicas to orphaned primaries
+- ``message_handling``, ``serving``, ``routine``: incoming messages, who may serve, and the events that change nothing
+- ``admin``: CLUSTER commands
+- ``failover``: elections, manual failovers, and which copy wins after a restart
+- ``membership``: who may join, and rediscovery after all addresses have changed
+- ``migration``: which shard owns each slot, and slots that move
+- ``liveness``: when to connect, whom to ping, PFAIL and FAIL
+- ``clients``: redirections, published messages and replica reads
+- ``voters``, ``leases``, ``quorum``: who counts for a majority, until when a primary may act, and the in-sync set
+- ``topology``, ``bus``: the view with each shard's leader, and the messages
+- ``timing``: the times that all of them use
 
 Failure model: messages may be lost, duplicated or delayed, links may break, and nodes may restart with their
 nodes.conf. The only requirement is that effects are performed in order.
