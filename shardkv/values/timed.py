@@ -40,7 +40,7 @@ class TimedCollection(Collection):
     wording: ClassVar[Wording]
 
     def __init__(self, data: Pack | Elements[Any]) -> None:
-        self._data = data
+        self._data: Pack | Elements[Any] = data
         self._times: SharedField[Deadlines | None] = None  #: of a large collection, once a field was given a time
 
     if TYPE_CHECKING:  # Each subclass has these.

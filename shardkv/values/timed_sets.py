@@ -18,6 +18,7 @@ class TimedSet(TimedCollection, SetValue):
     __slots__ = ()
 
     wording: ClassVar[Wording] = Wording("s", "members", "srem")
+    _data: Pack | Elements[bool]
 
     @classmethod
     def replacing(cls, plain: SetValue, limits: SetLimits) -> TimedSet:

@@ -46,7 +46,7 @@ def test_redis_py_works_in_process() -> None:
 def test_clients_find_the_module_by_its_name(kv: EngineClient) -> None:
     assert b"ReJSON\r\n$3\r\nver\r\n:81200" in kv.raw("MODULE", "LIST")
     assert b"ReJSON" in kv.raw("HELLO")
-    assert b"module:name=ReJSON,ver=81000" in kv.raw("INFO")
+    assert b"module:name=ReJSON,ver=81200" in kv.raw("INFO")
 
 
 @pytest.mark.parametrize(
