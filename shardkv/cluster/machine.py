@@ -425,7 +425,8 @@ class ClusterMachine:
             return effects
         first: list[Effect] = []
         if starting or view.differs_durably(before):
-            awaited, reported = starting or view.promises_beyond(before), view.in_sync != before.in_sync
+            awaited = starting or view.promises_beyond(before)
+            reported = view.in_sync != before.in_sync or view.voter_list != before.voter_list
             first = [Persist(view, awaited, view.opens_beyond(before), reported, view.is_acceptor), Route(view)]
         elif _UNSTORED(view) != _UNSTORED(before):
             first = [Route(view)]

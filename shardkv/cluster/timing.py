@@ -52,7 +52,7 @@ GIVE_UP: Final = 5.0
 LONGEST_HANDSHAKE: Final = 30.0
 """A connection that has been accepted may take this long to become a link, because a new node may be starting."""
 LONGEST_SEARCH_PAUSE: Final = 30.0
-"""While the cluster is up, searches for a missing node become this rare. That node searches too when it returns."""
+"""Searches and dials for a failed node become this rare, because that node makes its own when it returns."""
 
 # In seconds: this node's own pace -----------------------------------------------------------------------------------
 

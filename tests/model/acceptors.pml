@@ -39,8 +39,8 @@ byte read, gathered, written;          /* the nodes that have told their records
 #define COUNTS(set, t)  (OLD == t -> MOST(set, NODES) : ENOUGH(set, leaders_list[t]))
 #define MAY_ASK(t)      (OLD != t || kind[list[i]] == ALL_NODES || !RULE(3))
 #define IS_COPIED(next) (kind[newest] == ALL_NODES || !RULE(2) || \
-                         (next == kind[newest] -> MOST(read, voters[newest]) && MOST(written, voters[newest]) \
-                                                : ENOUGH(read, newest) && ENOUGH(written, newest)))
+                         ((next == VOTERS -> ENOUGH(read, newest) : MOST(read, voters[newest])) && \
+                          (next == ALL_NODES -> ENOUGH(written, newest) : MOST(written, voters[newest]))))
 
 /* A request and its answer both carry the sender's list. */
 inline exchange_lists(t) {

@@ -59,7 +59,8 @@ def test_other_nodes_learn_of_a_set_without_being_waited_for(seed):
         world.hosts[name].disk_seconds = 3
     world.crash("n2")
     assert world.acknowledges()
-    world.until(lambda: world.stored_set("n6") == world.stored_set("n0"), 7, "another node has the set")
+    assert world.view("n6").in_sync == world.view("n0").in_sync
+    assert not world.hosts["n6"].disk_waited
 
 
 def test_a_new_voter_counts_only_when_it_has_stored_the_records(seed):
@@ -139,3 +140,10 @@ def test_forced_voters_count_alone_once_most_nodes_have_told_their_records(seed,
         assert world.order("n0", ForgetNode(world.id(name))) == OK
     world.until(lambda: world.kinds() == {VOTERS}, 15, "the voters count alone")
     assert world.acknowledges()
+
+
+def test_the_forced_voters_of_a_new_cluster_count_alone_at_once(strangers):
+    strangers.join([])
+    strangers.wait(NODE_TIMEOUT)
+    assert strangers.order("n0", SetVoters(tuple(map(strangers.id, strangers.hosts)), force=True)) == OK
+    assert strangers.view("n0").voter_list.acceptors == VOTERS

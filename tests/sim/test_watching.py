@@ -103,3 +103,13 @@ def test_dead_links_are_replaced_although_nothing_is_sent_on_them(world):
     world.firewall_seconds = float("inf")
     world.wait(4 * NODE_TIMEOUT)
     assert publish_everywhere(world) == 12 * 11
+
+
+def test_an_idle_shard_exchanges_only_the_pings_between_its_primary_and_each_replica(seed):
+    world, sent = OutageWorld(seed, quorum=True, shards=2), set()
+    world.keys.clear()
+    world.wait(3 * NODE_TIMEOUT)
+    world.drops = lambda sender, receiver, message: sent.add((sender, receiver, type(message).__name__))
+    world.wait(NODE_TIMEOUT)
+    assert {kind for *ends, kind in sent if ends == ["n1", "n3"]} == {"Ping", "Pong"}
+    assert not [kind for *ends, kind in sent if ends == ["n3", "n5"]]

@@ -77,6 +77,7 @@ def _alert(core: Core, primary: str) -> None:
             continue
         if node.primary == primary:
             core.send(peer.links.outbound, Pong(header))
+            core.watch_peer(peer)
         elif core.view.votes(node):
             core.send(peer.links.outbound, Alert(header))
 

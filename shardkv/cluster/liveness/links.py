@@ -12,7 +12,7 @@ With a node timeout T, the rules are these:
 - It replaces a link older than 0.75 T on which nothing has arrived for T/2 since an unanswered ping. What the peer
   sends on its own link says nothing about this one. The kernel finds the dead links on which no pings travel.
 - It gives up a dial after T, or earlier if the peer has opened a link of its own. It dials a peer that it does not
-  watch only once in T. Most dials wait for their turn (``pacing.py``).
+  watch only once in T, and less often if that has failed. Most dials wait for their turn (``pacing.py``).
 - It suspects a peer that is silent on both links for T since an unanswered ping. A voter expects a primary to speak
   by itself, so it counts from that primary's last message.
 - It abandons a MEET after T or one second, whichever is longer, and retries every second until then. If the other
@@ -30,7 +30,17 @@ from typing import TYPE_CHECKING
 from ..leases.write_lease import partners
 from ..peers import Peer
 from ..retries import next_renewal, on_beat
-from ..timing import HOUSEKEEPING, LATE, LONGEST_HANDSHAKE, RECONNECTING, RENEWAL, SHORTEST_PAUSE, SILENCE, SLOW_ANSWER
+from ..timing import (
+    HOUSEKEEPING,
+    LATE,
+    LONGEST_HANDSHAKE,
+    LONGEST_SEARCH_PAUSE,
+    RECONNECTING,
+    RENEWAL,
+    SHORTEST_PAUSE,
+    SILENCE,
+    SLOW_ANSWER,
+)
 from ..topology.nodes import FAILING, HANDSHAKE, NOADDR, Node
 from .failure_detection import suspect
 from .gossip import has_news_for, may_gossip, ping, ping_random_peer, ping_without_gossip, report_suspicion
@@ -137,11 +147,12 @@ def _handshake_deadline(core: Core, peer: Peer) -> float:
 
 
 def _redial_at(core: Core, peer: Peer) -> float:
-    """A peer that is away dials this node when it returns. So it is seldom dialled if it is not watched."""
+    """A peer that is not watched is seldom dialled. If it has failed, it dials this node when it returns."""
     links = peer.links
-    if links.redials and not is_watched(core, peer):
-        return max(links.redial_at, links.dialled_at + core.settings.node_timeout)
-    return links.redial_at
+    if not links.redials or is_watched(core, peer):
+        return links.redial_at
+    is_away = links.inbound is None and core.view.nodes[peer.id].failing
+    return max(links.redial_at, links.dialled_at + (LONGEST_SEARCH_PAUSE if is_away else core.settings.node_timeout))
 
 
 def _expects_lease_requests(core: Core, peer: Peer) -> bool:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from ..clients.front import serving
 from ..peers import Peer
 from ..timing import RENEWAL
-from ..topology.nodes import NodeId
+from ..topology.nodes import FAILING, NodeId
 from ..topology.summary import differing_groups, group_of
 
 if TYPE_CHECKING:
@@ -51,12 +51,13 @@ def choose_watched(core: Core) -> None:
 
 
 def _needed_nodes(core: Core) -> set[NodeId]:
-    """Return the listed voters, the shard, the front, and the nodes with which this one moves slots."""
+    """Return the listed voters, the shard, the front, and the nodes with which this one moves slots. A replica needs
+    the other replicas only when its primary fails."""
     view = core.view
     partners = {*view.taken, *view.migrating.values(), *view.importing.values()}
     nodes = [
         view.my_shard_primary,
-        *view.shard_mates,
+        *(view.shard_mates if view.me.is_primary or view.my_shard_primary.flags & FAILING else ()),
         serving(view) if core.settings.endpoint_port else None,
         *(view.successor_of(view.nodes[node]) for node in partners),
         *map(view.taker_of, view.offers),

@@ -189,10 +189,23 @@ def _maintain_set(core: Core) -> None:
     update_lease(core)
     if core.now >= lead.ask_at:
         lead.ask_at = next_renewal(core)
-        ask_acceptors(core, _request_for(core, noted, core.settings.node_timeout))
+        _renew(core, noted)
     if not core.backing.is_granted:  # Otherwise the acceptors refuse nothing, so their answers can only be late.
         lead.ask_at = min(lead.ask_at, next_attempt(core, max(lead.waiting_since, core.backing.since)))
     lead.due = lead.ask_at
+
+
+def _renew(core: Core, noted: InSync) -> None:
+    """Ask for the lease. That tells the replicas nothing while they all follow as members, and know it."""
+    request, numbers = _request_for(core, noted, core.settings.node_timeout), core.backing.numbers
+    running = (node.id for node in core.view.shard_mates if not node.failing)
+    if core.replies.order.missing or not all(
+        noted.names(node) and numbers.get(node) == noted.number for node in running
+    ):
+        ask_acceptors(core, request)
+        return
+    for node in acceptors(core.view):
+        core.send_to(node, request)
 
 
 def _await_replicas(core: Core) -> None:

@@ -428,7 +428,7 @@ class ClusterView:
     # Comparisons and invariants -------------------------------------------------------------------------------------
 
     def differs_durably(self, other: ClusterView) -> bool:
-        """Whether nodes.conf would differ. Handshake nodes and PFAIL flags are not stored."""
+        """Whether nodes.conf must be written again. Handshake nodes and PFAIL flags are not stored."""
         if (self.current_epoch, self.last_vote_epoch) != (other.current_epoch, other.last_vote_epoch):
             return True
         if self.migrating != other.migrating or self.importing != other.importing or self.myself != other.myself:
@@ -437,7 +437,11 @@ class ClusterView:
             return True
         if self.strays | self.disowned != other.strays | other.disowned:
             return True
-        if (self.in_sync, self.voter_list, self.holders) != (other.in_sync, other.voter_list, other.holders):
+        if (self._awaited_sets, self.voter_list, self.holders) != (
+            other._awaited_sets,
+            other.voter_list,
+            other.holders,
+        ):
             return True
         if (self.leaders, self.open_votes, self.uncertain) != (other.leaders, other.open_votes, other.uncertain):
             return True
@@ -449,6 +453,11 @@ class ClusterView:
             if before is None or node is None or _durable_part(before) != _durable_part(node):
                 return True
         return False
+
+    @property
+    def _awaited_sets(self) -> object:
+        """The records that are worth a write of their own. During a change of voters, any node may become one."""
+        return self.in_sync if self.is_acceptor or not self.voter_list.step else self.in_sync.get(self.me.shard_id)
 
     def changes_since(self, other: ClusterView) -> list[tuple[Node | None, Node | None]]:
         """The nodes that are not identical in another view, as pairs (there, here), with None for a missing one. Takes

@@ -60,12 +60,14 @@ def adopt_list(core: Core, voters: VoterList) -> None:
 
 
 def force_list(core: Core, ids: tuple[NodeId, ...]) -> None:
-    """Replace the list without a majority."""
-    epoch = core.view.next_epoch
+    """Replace the list without a majority. A new cluster has no records that its voters could lack."""
+    epoch, kind = core.view.next_epoch, min(core.view.voter_list.acceptors, SWITCHING)
+    if not (core.view.assigned or core.view.in_sync) and next_acceptors(core) > kind:
+        kind = VOTERS
     core.set_view(core.view.in_epoch(epoch))
     core.change = None
     core.log("warning", "Replacing the voters without the consent of a majority (user request).")
-    adopt_list(core, VoterList(epoch, 1, ids, min(core.view.voter_list.acceptors, SWITCHING)))
+    adopt_list(core, VoterList(epoch, 1, ids, kind))
     core.broadcast(Pong(core.header))
 
 
@@ -199,17 +201,18 @@ def _await_records(core: Core, change: Change) -> None:
 def _pass_on_records(core: Core, change: Change) -> bool:
     """Gather the records of a majority, and return whether enough nodes have stored their sum."""
     view, known, planned = core.view, change.known, change.planned
-
-    def are_enough(nodes: Collection[NodeId]) -> bool:
-        return _has_majority(core, nodes) if planned.acceptors == known.acceptors else are_majority(view, nodes)
-
     if known.acceptors == ALL_NODES:
         return True
-    if change.records is None and are_enough({view.myself, *change.has_stored}):
+    if change.records is None:
+        told = {view.myself, *change.has_stored}
+        if not (are_majority(view, told) if planned.acceptors == VOTERS else _has_majority(core, told)):
+            return False
         change.records, change.due = tuple(view.in_sync.items()), core.now
-    change.has_stored[view.myself] = change.records is not None and has_stored(core, change.records)
+    change.has_stored[view.myself] = has_stored(core, change.records)
     stored = {node for node, is_done in change.has_stored.items() if is_done}
-    return are_enough(stored) and (planned.acceptors != VOTERS or set(planned.ids) - set(known.ids) <= stored)
+    if planned.acceptors == ALL_NODES:  # Older nodes cannot confirm, which does not matter if there are no records.
+        return are_majority(view, stored) or not change.records
+    return _has_majority(core, stored) and (planned.acceptors != VOTERS or set(planned.ids) - set(known.ids) <= stored)
 
 
 def _earlier_leases_ended(core: Core, change: Change) -> bool:
