@@ -298,8 +298,7 @@ class HostChange:
         values = {WANTED_REPLICAS: str(planned.goal.replicas), HOST_CHANGE: self._change}
         self._is_stored = await self._store(seen, values)
         for join in (step for step in planned.steps if isinstance(step, Join)):
-            self._require_plan_holds(planned, await survey(self._contact, self._access))
-            await self._admit(join.node)
+            await self._admit(join.node, planned)
             report(join)
         if planned.note.contact_id in self._leaving:  # the cluster's only host is replaced
             await self._stable()
@@ -353,14 +352,15 @@ class HostChange:
             return
         raise Failure(f"the plan no longer holds, because {reason} (for a new plan, run the same command again)")
 
-    async def _admit(self, place: Address) -> None:
+    async def _admit(self, place: Address, planned: HostPlan) -> None:
         for _ in range(_ATTEMPTS - 1):
             with suppress(Closed, NoAnswer, Unreachable):
-                return await self._join(place)
-        return await self._join(place)
+                return await self._join(place, planned)
+        return await self._join(place, planned)
 
-    async def _join(self, place: Address) -> None:
+    async def _join(self, place: Address, planned: HostPlan) -> None:
         seen = await survey(self._contact, self._access)
+        self._require_plan_holds(planned, seen)
         joined, _ = await self._sort_new_nodes([place], seen)  # also verifies that the node is still empty
         if not joined:
             async with connect(place, self._access) as client:

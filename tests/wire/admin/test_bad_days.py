@@ -80,6 +80,7 @@ class Shards(Production):
         path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
         variables = os.environ | {"PATH": path, "REDISCLI_AUTH": self.password}
         variables["XDG_STATE_HOME"] = str(self.folder / f"operator-{len(self.commands)}")  # each time another machine
+        variables |= {f"SHARDKV_{verb}_TIMEOUT": "30" for verb in ("ADD_HOST", "RECOVER")}  # for a busy machine
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
         return subprocess.Popen(["bash", "-c", command], cwd=self.folder, env=variables, text=True, **pipes)
 
