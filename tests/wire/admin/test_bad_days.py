@@ -80,7 +80,6 @@ class Shards(Production):
         path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
         variables = os.environ | {"PATH": path, "REDISCLI_AUTH": self.password}
         variables["XDG_STATE_HOME"] = str(self.folder / f"operator-{len(self.commands)}")  # each time another machine
-        variables |= {f"SHARDKV_{verb}_TIMEOUT": "30" for verb in ("ADD_HOST", "RECOVER")}  # for a busy machine
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
         return subprocess.Popen(["bash", "-c", command], cwd=self.folder, env=variables, text=True, **pipes)
 
@@ -105,7 +104,7 @@ class Shards(Production):
 
     def assert_recovered(self, shards=3):
         self.write("last")
-        said = self.admin("check", self.seed, "--data")
+        said = wait_for(lambda: self.admin("check", self.seed, "--data", "--timeout", 60), 120)
         assert f"by {shards} primaries with 2 replica(s) each" in said
         assert "losing" not in said
         assert len(self.commands) <= 3
@@ -116,7 +115,9 @@ class Shards(Production):
 
 
 @pytest.fixture
-def cluster(request):
+def cluster(request, monkeypatch):
+    for verb in ("CREATE_CLUSTER", "ADD_HOST", "RECOVER", "REMOVE_NODE", "REPLICATE", "RESYNC"):
+        monkeypatch.setenv(f"SHARDKV_{verb}_TIMEOUT", "60")  # On a busy machine, TLS handshakes take seconds.
     with Shards(getattr(request, "param", "quorum")) as cluster:
         yield cluster
 
