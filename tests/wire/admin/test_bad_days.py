@@ -20,9 +20,8 @@ from shardkv_cli.cluster.view import parse_nodes
 from tests.support.processes import wait_for
 from tests.support.production import TLS, Production
 
-pytestmark = [pytest.mark.wire, pytest.mark.extended]
+pytestmark = [pytest.mark.wire, pytest.mark.long]
 
-LONG = pytest.mark.long
 BOTH_DURABILITIES = pytest.mark.parametrize("cluster", ["quorum", "local"], indirect=True)
 
 
@@ -139,7 +138,6 @@ def is_primary(node):
     return node.ask("ROLE")[0] == b"master"
 
 
-@LONG
 @BOTH_DURABILITIES
 def test_a_host_that_is_down_is_replaced_and_reported_if_it_boots_again(cluster):
     replica = next(node for node in cluster.on(3) if not is_primary(node))
@@ -151,7 +149,6 @@ def test_a_host_that_is_down_is_replaced_and_reported_if_it_boots_again(cluster)
     kill(cluster.on(3))
 
 
-@LONG
 @BOTH_DURABILITIES
 def test_a_host_that_is_cut_off_is_named_from_both_sides(cluster):
     sides = cluster.on(1, 2), cluster.on(3)
@@ -168,7 +165,6 @@ def test_a_host_that_is_cut_off_is_named_from_both_sides(cluster):
     cluster.assert_recovered()
 
 
-@LONG
 @BOTH_DURABILITIES
 def test_a_reinstalled_host_is_named_and_replaces_itself(cluster):
     kill(cluster.on(3))
@@ -181,7 +177,6 @@ def test_a_reinstalled_host_is_named_and_replaces_itself(cluster):
     cluster.assert_recovered()
 
 
-@LONG
 @BOTH_DURABILITIES
 def test_a_host_that_can_write_no_file_is_named(cluster):
     def limit(size):
@@ -200,7 +195,6 @@ def test_a_host_that_can_write_no_file_is_named(cluster):
     cluster.assert_recovered()
 
 
-@LONG
 @BOTH_DURABILITIES
 def test_one_command_reads_again_after_two_hosts_are_lost(cluster):
     kill(cluster.on(2, 3))
@@ -236,7 +230,6 @@ def test_after_a_power_cut_the_best_remaining_disks_are_kept(cluster):
     cluster.assert_recovered()
 
 
-@LONG
 def test_a_host_that_returns_while_recover_asks_is_not_given_up(cluster):
     with cluster.shell(cut_power(cluster)) as process:
         assert any("are forgotten" in line for line in process.stdout)
@@ -245,7 +238,6 @@ def test_a_host_that_returns_while_recover_asks_is_not_given_up(cluster):
     cluster.assert_recovered()
 
 
-@LONG
 @pytest.mark.parametrize(
     ("cluster", "step"),
     [("quorum", "joins"), ("local", "becomes a replica"), ("quorum", "go from")],
