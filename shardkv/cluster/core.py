@@ -323,6 +323,7 @@ class Core:
         if peer is None or peer.links.outbound != link:
             return
         was_up = peer.links.is_up
+        peer.links.silent_links += peer.links.is_accepted
         peer.links.outbound, peer.links.is_up, peer.links.is_accepted = None, False, False
         peer.links.redials = 0 if was_up else peer.links.redials + 1
         peer.links.redial_at = self.now + min(RECHECK * 2 ** min(peer.links.redials, 10), SLOW_ANSWER)

@@ -58,6 +58,8 @@ class EffectOrder:
         )  #: the views that await ``Stored``, with their numbers
         self._opened = 0  #: the number of the last view that opens a slot for MIGRATE
         self._route_due: ClusterView | None = None  #: the latest route's view; earlier ones are obsolete
+        self._in_force: AwaitCopies | None = None  #: the last such order that was let through
+        self._abandoning: AwaitCopies | None = None  #: the last one that waits, and gives up the held replies
         self.routed: ClusterView | None = None  #: of the last route that was let through
 
     @property
@@ -90,6 +92,10 @@ class EffectOrder:
                 self.routed = view
         elif waits and isinstance(effect, AwaitCopies) and not effect.rests_on_disk:
             waits = any(isinstance(held, AwaitCopies) for _, held in self._held)
+        if isinstance(effect, AwaitCopies) and not waits:
+            self._in_force = effect
+        elif isinstance(effect, AwaitCopies) and effect.abandon:
+            self._abandoning = effect
         if waits and not isinstance(effect, _SAFE):
             self._held.append((self._awaited, effect))
             return False
@@ -107,6 +113,14 @@ class EffectOrder:
         self.routed = routed.but(doubted=doubted)
         return Route(self.routed)
 
+    def take_refusal(self, now: float) -> AwaitCopies | None:
+        """Return an order to perform now, if the lease is over and the order that gives up the held replies still waits
+        for the disk. Otherwise the node would answer nobody until its disk works again."""
+        if self._abandoning is None or (last := self._in_force) is None or now < last.until:
+            return None
+        self._in_force = None
+        return AwaitCopies(last.copies, last.serial, last.until, "it is waiting for its disk", abandon=True)
+
     def take_report(self) -> Stored | None:
         """Return the event to pass to the machine, if a view that it has asked about has reached the disk."""
         report = None
@@ -122,4 +136,6 @@ class EffectOrder:
                 if effect.view is not self._route_due:
                     continue
                 self.routed = effect.view
+            elif isinstance(effect, AwaitCopies):
+                self._in_force, self._abandoning = effect, None if effect is self._abandoning else self._abandoning
             yield effect

@@ -49,6 +49,8 @@ class Links:
     """Until this time the peer is watched for a passing reason (``watching.py``)."""
     is_accepted: bool = False
     """The peer's host has accepted the outbound link, whose handshake may still be running."""
+    silent_links: int = 0
+    """How many accepted links were closed since the peer last answered, for the backoff."""
     check_at: float = 0.0
     """When ``links.tend`` next checks the peer."""
 
@@ -66,7 +68,7 @@ class Links:
 
     def reset_backoff(self) -> None:
         """Forget the failed connects, because the peer has answered."""
-        self.redials = 0
+        self.redials = self.silent_links = 0
 
 
 @dataclass(slots=True)

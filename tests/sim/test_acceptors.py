@@ -147,3 +147,23 @@ def test_the_forced_voters_of_a_new_cluster_count_alone_at_once(strangers):
     strangers.wait(NODE_TIMEOUT)
     assert strangers.order("n0", SetVoters(tuple(map(strangers.id, strangers.hosts)), force=True)) == OK
     assert strangers.view("n0").voter_list.acceptors == VOTERS
+
+
+def test_a_forgotten_replica_that_starts_again_stays_out_of_the_set(seed):
+    world = World(seed, 3, "n0 n1")
+    world.crash("n2")
+    assert world.order("n0", ForgetNode(world.id("n2"))) == OK
+    world.wait(NODE_TIMEOUT)
+    world.restart("n2")
+    world.wait(2 * NODE_TIMEOUT)
+    assert (world.stores["n2"].linked, world.machine("n0").copies_in_sync) == ("n0", 2)
+
+
+def test_a_primary_that_cannot_store_its_demotion_refuses_instead_of_holding_replies(seed):
+    world = World(seed, 3, "n0 n1 n2")
+    world.hosts["n0"].disk_is_full = True
+    acks = world.stores["n0"].quorum_acks
+    world.until(lambda: acks.order.refuses_all, 2 * NODE_TIMEOUT, "it refuses")
+    assert not acks.holds
+    world.hosts["n0"].disk_is_full = False
+    world.until(lambda: world.stores["n0"].linked and not acks.order.refusal, 2 * NODE_TIMEOUT, "it is a replica")

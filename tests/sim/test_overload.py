@@ -236,3 +236,15 @@ def test_a_new_chain_of_hints_counts_even_if_a_slow_request_follows_at_once(seed
     world.compute("n0", 2 * NODE_TIMEOUT)
     world.wait(3 * NODE_TIMEOUT)
     assert not count_lines(world, "election won")
+
+
+def test_a_handshake_that_takes_longer_than_a_node_timeout_ends_at_last():
+    node = AmongSilentPeers(0.0002, 1.5 * NODE_TIMEOUT)
+    node.run(5 * NODE_TIMEOUT)
+    assert node.machine.messages_sent()["ping"]
+
+
+def test_links_that_bring_no_answer_are_replaced_less_and_less_often():
+    node = AmongSilentPeers(0.0002, 0.005)
+    node.run(12 * NODE_TIMEOUT)
+    assert 3 <= node.effects[Disconnect] / len(IDS) <= 5

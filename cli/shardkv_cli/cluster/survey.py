@@ -174,7 +174,7 @@ class _StuckOnDisk(Failure):
 
 
 async def _first_view(client: Client) -> tuple[NodeLine, ...]:
-    """With quorum durability, a primary on a full disk answers only PING."""
+    """With quorum durability, a primary before 0.9.0 answers only PING while its disk is full."""
     pong = await client.call("PING")
     try:
         return await read_view(client)

@@ -419,6 +419,8 @@ class Cluster:
                 self._perform(host, effect)
             elif (route := host.effects.take_restriction()) is not None:
                 self._perform(host, route)
+        if (refusal := host.effects.take_refusal(self.now + host.skew)) is not None:
+            self._perform(host, refusal)
         if host.counting is not None:
             slots, host.counting = host.counting, None
             filled = bitmap_of(slot for slot, keys in host.keys.items() if keys and slots >> slot & 1)

@@ -173,6 +173,8 @@ class ClusterDriver:
                         self._perform(effect)
                     elif (route := self._order.take_restriction()) is not None:
                         self._perform(route)
+                if not self.persisted and (refusal := self._order.take_refusal(self._clock())) is not None:
+                    self._perform(refusal)
         finally:
             self._busy = False
         if self._sleeps_until and self._machine.deadline != self._sleeps_until:

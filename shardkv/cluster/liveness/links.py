@@ -13,6 +13,7 @@ With a node timeout T, the rules are these:
   sends on its own link says nothing about this one. The kernel finds the dead links on which no pings travel.
 - It gives up a dial after T, or earlier if the peer has opened a link of its own. It dials a peer that it does not
   watch only once in T, and less often if that has failed. Most dials wait for their turn (``pacing.py``).
+- While links are accepted but bring no answer, both of those limits double each time, up to ``LONGEST_HANDSHAKE``.
 - It suspects a peer that is silent on both links for T since an unanswered ping. A voter expects a primary to speak
   by itself, so it counts from that primary's last message.
 - It abandons a MEET after T or one second, whichever is longer, and retries every second until then. If the other
@@ -211,11 +212,13 @@ def _silent_since(core: Core, peer: Peer, timeout: float) -> float:
 
 
 def _link_stale_at(core: Core, peer: Peer, timeout: float) -> float:
-    if not peer.links.is_up:
-        return peer.links.dialled_at + timeout + core.lateness
-    return (
-        max(peer.links.dialled_at + timeout * RECONNECTING, _unanswered_since(peer) + timeout * SILENCE) + core.lateness
-    )
+    """A host that accepts links and never answers may be short of CPU, and each new handshake would add to that."""
+    links = peer.links
+    life = timeout * RECONNECTING if links.is_up else timeout
+    if links.is_accepted and links.silent_links > 1:
+        life = max(life, min(life * 2.0 ** min(links.silent_links - 1, 10), LONGEST_HANDSHAKE))
+    silent_until = _unanswered_since(peer) + timeout * SILENCE if links.is_up else 0.0
+    return max(links.dialled_at + life, silent_until) + core.lateness
 
 
 def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:

@@ -26,9 +26,14 @@ if TYPE_CHECKING:
 
 def usable(core: Core, members: tuple[Copy, ...]) -> list[CopyState]:
     """Return the replicas that could be in the set. These are the members that answer, and others that have
-    caught up. A busy replica counts as answering if it applies a slow write, or if the set cannot do without it."""
+    caught up, unless they have been forgotten.
+    A busy replica counts as answering if it applies a slow write, or if the set cannot do without it."""
     patience = core.settings.node_timeout * SILENCE
-    fit = [state for state in core.data.copies if state.copy in members or state.caught_up]
+    fit = [
+        state
+        for state in core.data.copies
+        if state.copy.node in core.peers and (state.copy in members or state.caught_up)
+    ]
     is_needed = sum(state.late < patience for state in fit) < core.settings.min_replicas
     return [
         state
