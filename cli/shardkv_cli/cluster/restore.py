@@ -19,7 +19,7 @@ from shardkv.config import Config
 from shardkv.errors import ReplyError
 from shardkv.persist.rdb.events import Key
 from shardkv.persist.rdb.packing import Packing
-from shardkv.values.hashes import HashValue
+from shardkv.values.timed import TimedCollection
 
 from ..access import Access
 from ..address import Address, address_word
@@ -305,9 +305,9 @@ async def _count_keys(
 
 
 def _end_of(key: Key) -> int | None:
-    """When a key expires. A hash also ends with its last field."""
+    """When a key expires. A hash or set also ends with its last element."""
     _, value, expires_at, _, _ = key
-    if isinstance(value, HashValue) and len(fields := value.expiries()) == len(value):
+    if isinstance(value, TimedCollection) and len(fields := value.expiries()) == len(value):
         last = max(fields.values())
         return min(last, expires_at or last)
     return expires_at
