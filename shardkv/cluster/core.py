@@ -11,6 +11,7 @@ replaces. All modules add to ``out``, the effects that the current event has had
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from heapq import heappush
 from math import ceil
 from typing import TYPE_CHECKING
@@ -369,6 +370,14 @@ class Core:
             self.log("notice", f"Clear FAIL state for node {primary} ({node.human_nodename}): it has a lease again.")
             self.set_view(self.view.flag(primary, off=FAIL))
 
+    def record_progress(self, data: Progress, *, is_from_other_shard: bool) -> Progress:
+        """Record and return the state of this node's data. Those of another shard have no offset in this one."""
+        if is_from_other_shard:
+            data = replace(data, offset=0, silence=None, position=Position(loading=data.loading))
+        self.data = data
+        self.position = data.position or Position(0, data.offset, data.loading, data.silence is not None)
+        return data
+
     def follow(self, primary: NodeId | None) -> None:
         """Become a replica of a node, or a primary without slots."""
         peer = self.peers.get(primary or "")
@@ -376,6 +385,8 @@ class Core:
         if primary is None:
             self.set_view(self.view.promote(self.view.myself))
         else:
+            if self.view.nodes[primary].shard_id != self.view.me.shard_id:
+                self.record_progress(self.data, is_from_other_shard=True)
             self.set_view(self.view.follow(self.view.myself, primary))
         self.strays.forget_primary()
         self.promises.take_back_all(self.view.myself)

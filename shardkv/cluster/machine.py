@@ -92,7 +92,7 @@ from .migration.offers import Offer, Stage
 from .migration.slot_claims import announce
 from .migration.slot_state import SlotState
 from .migration.strays import tend_strays
-from .migration.succession import receive_slot_state, slot_state_of_shard, tend_succession
+from .migration.succession import receive_slot_state, tend_succession
 from .peers import Liveness
 from .phases import Standing
 from .quorum.durability import is_member, is_standby, receive_stored
@@ -394,11 +394,9 @@ class ClusterMachine:
     def _progress(self, event: Progress) -> None:
         core = self._core
         was_readable = (core.position.loading, bool(core.data.offset))
-        if core.view.me.is_replica and core.succession.state is not slot_state_of_shard(core):
-            # These data are still those of another shard, so this node has nothing of its own shard's.
-            event = replace(event, offset=0, silence=None, position=Position(loading=event.loading))
-        core.data = event
-        core.position = event.position or Position(0, event.offset, event.loading, event.silence is not None)
+        states = filter(None, (event.slot_state, core.succession.state))
+        is_foreign = core.view.me.is_replica and any(state.shard != core.view.me.shard_id for state in states)
+        event = core.record_progress(event, is_from_other_shard=is_foreign)
         if core.view.me.is_replica:
             core.replica_staleness.record_progress(core.now, event)
             core.replica_lag.reached(event.offset, linked=event.linked)

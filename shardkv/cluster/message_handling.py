@@ -176,6 +176,7 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
     peer.announced.relay_key, peer.announced.is_since_0_8 = header.relay_key, bool(header.version)
     peer.announced.shares_config, peer.announced.takes_secret = header.shared is not None, header.takes_secret
     peer.announced.keys, peer.announced.position = header.keys, header.position
+    peer.announced.is_in_shard = header.shard_id == core.view.me.shard_id or header.primary == core.view.myself
     if peer.id == core.view.me.primary:
         if not header.ok and silence < core.settings.node_timeout:
             core.replica_staleness.discount(core.now, silence)

@@ -152,6 +152,8 @@ class Announced:
     offset: int = 0
     keys: int = 0
     position: Position | None = None
+    is_in_shard: bool = True
+    """Whether that position was one in this node's shard."""
     shares_config: bool = True
     takes_secret: bool = True
     """Whether the peer accepts logins with the cluster's secret. That is assumed until its first header arrives."""

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from shardkv.cluster.admin.describe import shards_reply
-from shardkv.cluster.bus.messages import Ping
+from shardkv.cluster.bus.messages import Ping, Receipt
+from shardkv.cluster.events import Received
+from shardkv.cluster.failover import comparison
 from shardkv.cluster.orders import BumpEpoch, Failover, ForgetNode, GiveSlots, Replicate
 from shardkv.cluster.topology import nodesconf
 from shardkv.cluster.topology.nodes import Leader
@@ -290,3 +294,19 @@ def test_cluster_shards_lists_one_online_primary_throughout_a_failover(world):
         roles = [[(node[b"role"], node[b"health"]) for node in shard[b"nodes"]] for shard in shards]
         assert [each.count((b"master", b"online")) for each in roles] == [1] * 4
     assert machine.view.holder(SLOT) == world.id("n3")
+
+
+def test_no_header_carries_a_position_into_another_shard(seed):
+    """Neither the first header in the new shard does, nor a late one from the former shard."""
+    world = cluster_with_empty_shard(seed)
+    for value in range(20):
+        write(world, SECOND, value)
+    former = world.machine("n4")._core.header
+    assert world.order("n4", Replicate(world.id("n0"), empty=True)) == OK
+    header = world.machine("n4")._core.header
+    assert (header.offset, header.position.offset) == (0, 0)
+    world.wait(0.01)
+    former = replace(former, position=former.position._replace(term=1000))
+    world._handle(world.hosts["n0"], Received(-1000, Receipt(former), world.hosts["n4"].ip, world.hosts["n0"].ip))
+    core = world.machine("n0")._core
+    assert not comparison._has_more(core, core.peers[world.id("n4")])

@@ -190,6 +190,8 @@ def _best(peers: list[Peer]) -> Peer | None:
 
 def _has_more(core: Core, peer: Peer) -> bool:
     mine, noted = core.position, guarding_set(core)
+    if not peer.announced.is_in_shard:
+        return False
     unknown = not (mine.offset and peer.announced.position is not None and peer.announced.position.offset)
     if unknown and noted is not None and noted.names(peer.id) and not noted.names(core.view.myself):
         return bool(peer.announced.keys)  # there is nothing to compare, and only that copy was in sync
