@@ -35,7 +35,7 @@ from ..shell_commands import admin_command
 from ..waiting import TimedOut, until
 from .assessment import model_of, reasons_to_wait
 from .execution import carry_out
-from .host_checks import require_access, require_as_safe, require_fit, require_others_up, vital_host
+from .host_checks import require_access, require_as_safe, require_fit, require_others_up
 from .host_note import Note, read_note, remove_note, write_note
 from .host_rules import data_nodes, goal_for, rules_for, usual_replicas
 from .model import ClusterModel, Forget, HandOver, Join, Member, MoveSlots, Step
@@ -63,7 +63,6 @@ class HostPlan:
     memory: Sequence[Forecast]
     note: Note
     before: ClusterModel | None = None
-    left_out: Sequence[Address] = ()  #: new nodes that would give their host too many of all nodes
 
 
 class HostChange:
@@ -104,8 +103,6 @@ class HostChange:
         self._failed = self._lost(seen)
         self._members = {node.line.id for node in seen.nodes}
         before = self._model(seen)
-        count = self._how_many_join(before, strangers, len(joined)) if contact.quorum else len(strangers)
-        strangers, left_out = strangers[:count], [node.address for node in strangers[count:]]
         settings = await options_for_new_nodes(self._contact, self._access)
         nodes = {node.line.id: node for node in seen.nodes} | await self._examine(strangers, contact, settings)
         spares = (Member(node.id, node.address, zone=node.zone) for node in strangers)
@@ -130,16 +127,7 @@ class HostChange:
         steps = (*(Join(node.address, "it is new") for node in strangers), *steps)
         await require_access(reports, steps, self._access)
         note = Note(replicas, contact.address, contact.line.id)
-        return HostPlan(goal, rules, steps, after, memory, note, before, left_out)
-
-    def _how_many_join(self, model: ClusterModel, strangers: Sequence[NewNode], joined: int) -> int:
-        """With quorum durability, a larger host that replaces another must stay below half of all nodes."""
-        if self._old_host is not None and not vital_host(model.members):
-            staying = [member for member in model.members if not member.leaving]
-            for count in reversed(range(max(0, len(self._leaving) - joined), len(strangers) + 1)):
-                if not vital_host([*staying, *strangers[:count]]):
-                    return count
-        return len(strangers)
+        return HostPlan(goal, rules, steps, after, memory, note, before)
 
     async def _first_look(self) -> tuple[Survey, Note | None]:
         """The cluster, and the note of an interrupted run in it."""

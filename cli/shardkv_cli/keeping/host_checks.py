@@ -76,14 +76,15 @@ def require_as_safe(before: ClusterModel, after: ClusterModel, wants: Goal, node
             f"shards with {wants.replicas} replica(s) refuse writes, because min-replicas-to-write is {needed}: give a "
             "higher --replicas (nothing was changed)"
         )
-    if any(node.quorum for node in nodes) and (host := vital_host(after.members)) and not vital_host(before.members):
+    needs_most_nodes = any(node.quorum for node in nodes) and not any(node.voters_record_sets for node in nodes)
+    if needs_most_nodes and (host := _vital_host(after.members)) and not _vital_host(before.members):
         raise Failure(
             f"{host} would have at least half of all nodes, so with durability quorum its loss would stop the cluster "
             "(nothing was changed)"
         )
 
 
-def vital_host(members: Sequence[Placed]) -> str:
+def _vital_host(members: Sequence[Placed]) -> str:
     """The host that has at least half of these nodes, if there is one."""
     [(host, count)] = Counter(member.host for member in members).most_common(1)
     return host if 2 * count >= len(members) else ""

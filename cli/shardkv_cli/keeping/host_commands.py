@@ -141,7 +141,6 @@ def _lines(planned: HostPlan) -> Iterator[str]:
     for shard in _document(planned)["shards"]:
         yield f"  {shard['primary']} has {shard['slots']} slots; replicas: {', '.join(shard['replicas']) or 'none'}"
     yield from (f"  {spare.address} stays a spare" for spare in planned.after.spares)
-    yield from (f"  {place} is left out, or its host would have half of all nodes" for place in planned.left_out)
     has_zones = len({member.zone for member in planned.after.members}) > 1
     for owner in planned.after.owners:
         if has_zones and flaws([owner, *planned.after.replicas_of(owner)], planned.goal.replicas + 1).zone:
@@ -162,6 +161,5 @@ def _document(planned: HostPlan) -> dict[str, Any]:
             }
             for owner in sorted(after.owners, key=lambda owner: owner.address)
         ],
-        "left_out": list(map(str, planned.left_out)),
         "memory": [forecast.document() for forecast in planned.memory],
     }

@@ -211,12 +211,11 @@ def test_a_larger_host_replaces_one_whose_node_then_redirects_until_it_joins_aga
     new = hosts.start(4, 1, **options) + hosts.start(4, 1, **options | {"endpoint_port": free_port()})
     with old.client() as client:
         done = admin("add-host", *new, seed, "--replace", old.host)
-        assert done["left_out"] == new[1:]
         assert client("GET", "a").text == f"MOVED 15495 {done['shards'][0]['primary']}"
     assert not is_endpoint_open()
     admin("add-host", *hosts.places(1), seed, "--replace", "127.0.0.3")
     wait_for(is_endpoint_open, 60)
-    assert_sound(seed, 1, 3)
+    assert_sound(seed, 1, 4)
 
 
 @pytest.mark.long
