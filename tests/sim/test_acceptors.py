@@ -8,6 +8,7 @@ import pytest
 
 from shardkv.cluster.bus.messages import SyncRequest, VotersRequest
 from shardkv.cluster.effects import Send
+from shardkv.cluster.liveness.failure_detection import mark_failed
 from shardkv.cluster.orders import Failover, ForgetNode, SetVoters
 from shardkv.cluster.voters.records import ALL_NODES, SWITCHING, VOTERS
 from shardkv.resp.replies import OK
@@ -167,3 +168,11 @@ def test_a_primary_that_cannot_store_its_demotion_refuses_instead_of_holding_rep
     assert not acks.holds
     world.hosts["n0"].disk_is_full = False
     world.until(lambda: world.stores["n0"].linked and not acks.order.refusal, 2 * NODE_TIMEOUT, "it is a replica")
+
+
+def test_the_only_voter_stays_until_another_has_joined_even_if_it_is_marked_as_failed(seed):
+    world = World(seed, 3, "n0")
+    assert world.order("n1", SetVoters((world.id("n2"),))) == OK
+    core = world.machine("n1")._core
+    mark_failed(core, core.peers[world.id("n0")])
+    world.until(lambda: world.view("n0").voter_list.ids == (world.id("n2"),), 10, "the vote has moved")

@@ -230,7 +230,7 @@ def _publish(core: Core, change: Change, voters: VoterList) -> None:
 def _next_list(core: Core, ids: tuple[NodeId, ...], goal: tuple[NodeId, ...]) -> tuple[NodeId, ...]:
     """Return a list that is one voter nearer to the goal. Failed voters leave first, so that the majority does not come
     to depend on a new one. Then the new ones join, and then the other voters leave."""
-    reachable = core.view.reachable_voters()
+    reachable = core.view.reachable_voters() or ids  # The list must not become empty.
     changes = sorted(set(ids) ^ set(goal), key=lambda node: (node in reachable, node not in ids, node))
     return tuple(sorted(set(ids) ^ set(changes[:1])))
 
