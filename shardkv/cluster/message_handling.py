@@ -164,8 +164,9 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
     if link == peer.links.outbound:
         peer.arrivals.last_on_outbound = core.now
         needs_pong = core.view.nodes[peer.id].flags & FAILING or core.now < peer.links.watched_until
-        # Only a pong's header is applied to the view, so another answer replaces it only if it says nothing new.
-        if core.relies_on_voters and not needs_pong and says_the_same(header, peer.arrivals.known_header):
+        # Only pings and pongs spread news, so another answer replaces them only if neither side has any.
+        has_news = not says_the_same(header, peer.arrivals.known_header) or header.summary != core.summary.of(core.view)
+        if core.relies_on_voters and not (needs_pong or has_news):
             peer.pings.postpone(core.now)
     peer.announced.summary = header.summary
     if peer.id in core.view.voter_list.ids:

@@ -8,6 +8,7 @@ from shardkv.cluster.orders import Failover, SendPublish
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.outages import faults
 from tests.sim.outages.world import OutageWorld
+from tests.sim.voter_world import give_voters
 
 
 def messages_per_second(world):
@@ -113,3 +114,11 @@ def test_an_idle_shard_exchanges_only_the_pings_between_its_primary_and_each_rep
     world.wait(NODE_TIMEOUT)
     assert {kind for *ends, kind in sent if ends == ["n1", "n3"]} == {"Ping", "Pong"}
     assert not [kind for *ends, kind in sent if ends == ["n3", "n5"]]
+
+
+def test_a_voter_learns_a_new_port_of_a_primary_that_only_asks_for_leases(strangers):
+    strangers.form()
+    give_voters(strangers, "n0")
+    strangers.wait(3 * NODE_TIMEOUT)
+    strangers.reconfigure("n1", announce_port=7443)
+    strangers.until(lambda: strangers.view("n0").nodes[strangers.id("n1")].port == 7443, NODE_TIMEOUT, "n0 knows it")
