@@ -25,6 +25,6 @@ def test_no_event_is_left_out(seed, monkeypatch):
     world.reconfigure("n0", seeds=(("n1", 17000),))
     world.bandwidth = 1e5
     world.order("n0", SendPublish(b"news", b"text", sharded=False))
-    world.crash("n5")
+    world.crash("n1", "n2")
     world.wait(2)
     assert seen == set(get_args(Event))

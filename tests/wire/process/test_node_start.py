@@ -117,7 +117,10 @@ def test_version_and_help(tmp_path: Path) -> None:
     assert text.startswith("Usage: shardkv-node")
     assert len(text.splitlines()) < 35
     assert max(map(len, text.splitlines())) <= 80
-    assert re.findall(r"^  --(\S+)", run_node(tmp_path, "--help", "MaxClients").stdout, re.MULTILINE) == ["maxclients"]
+    assert re.findall(r"^  --(\S+)", run_node(tmp_path, "--help", "MaxClients").stdout, re.MULTILINE) == [
+        "maxclients",
+        "maxclients-reserved",
+    ]
     main_options = re.findall(r"^  --\S+ ", text, re.MULTILINE)
     text = run_node(tmp_path, "--help", "all").stdout
     assert [option in text for option in main_options] == [True] * 12

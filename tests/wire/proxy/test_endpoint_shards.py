@@ -201,7 +201,9 @@ def test_monitor_shows_each_request_once_as_it_was_sent(connect):
     monitor.must("MONITOR")
     texts = ["SET a 1", "GET c", "MGET b c a", "MULTI", "INCR a", "PUBLISH x y", "INCR c", "EXEC", "DBSIZE", "ECHO end"]
     client.pipeline([text.split() for text in texts])
-    assert [monitor.read().partition("] ")[2].replace('"', "") for _ in texts] == texts
+    lines = (line.partition("] ")[2].replace('"', "") for line in iter(monitor.read, None))
+    requests = (line for line in lines if not line.startswith("AUTH"))  # The nodes may log in to each other meanwhile.
+    assert [next(requests) for _ in texts] == texts
 
 
 @pytest.mark.parametrize("call", ["redis.call", "(redis).call"], ids=["confined", "not confined"])
