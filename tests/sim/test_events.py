@@ -20,7 +20,7 @@ def test_no_event_is_left_out(seed, monkeypatch):
     world = OutageWorld(seed, quorum=True, shards=2)
     move_a_slot(world)
     world.wait(2)
-    world.compute("n1", 1)
+    world.compute("n3", 1)
     world.load_keys("n0", [16000])
     world.reconfigure("n0", seeds=(("n1", 17000),))
     world.bandwidth = 1e5
