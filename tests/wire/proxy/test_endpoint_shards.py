@@ -16,6 +16,8 @@ pytestmark = pytest.mark.wire
 
 #: Keys of the first, second and third shard. The second is the front.
 KEYS = B, C, A = b"b", b"c", b"a"
+#: The commands with which a node begins a connection to another, as MONITOR shows them.
+GREETINGS = '"AUTH"', '"HELLO"', '"SELECT"', '"CLIENT"'
 
 
 @pytest.fixture(scope="module")
@@ -196,24 +198,29 @@ def test_the_slow_log_is_that_of_all_shards(connect):
     assert (client("SLOWLOG", "LEN"), len(client("SLOWLOG", "GET", 2))) == (len(entries), 2)
 
 
+def requests_of_clients(monitor):
+    """The lines of MONITOR without the greetings of nodes, which may connect to each other at any time."""
+    return (line for line in iter(monitor.read, None) if not line.partition("] ")[2].startswith(GREETINGS))
+
+
 def test_monitor_shows_each_request_once_as_it_was_sent(connect):
     monitor, client = connect(), connect()
     monitor.must("MONITOR")
     texts = ["SET a 1", "GET c", "MGET b c a", "MULTI", "INCR a", "PUBLISH x y", "INCR c", "EXEC", "DBSIZE", "ECHO end"]
     client.pipeline([text.split() for text in texts])
-    lines = (line.partition("] ")[2].replace('"', "") for line in iter(monitor.read, None))
-    requests = (line for line in lines if not line.startswith("AUTH"))  # The nodes may log in to each other meanwhile.
-    assert [next(requests) for _ in texts] == texts
+    lines = requests_of_clients(monitor)
+    assert [next(lines).partition("] ")[2].replace('"', "") for _ in texts] == texts
 
 
 @pytest.mark.parametrize("call", ["redis.call", "(redis).call"], ids=["confined", "not confined"])
 def test_monitor_shows_the_calls_of_a_script_on_any_shard(connect, call):
     monitor, client = connect(), connect()
     monitor.must("MONITOR")
+    lines = requests_of_clients(monitor)
     for key in KEYS * 2:
         client.must("EVAL", f"return {call}('incr', KEYS[1])", 1, key)
-        assert '"EVAL"' in monitor.read()
-        assert monitor.read().endswith(f'[0 lua] "incr" "{key.decode()}"')
+        assert '"EVAL"' in next(lines)
+        assert next(lines).endswith(f'[0 lua] "incr" "{key.decode()}"')
 
 
 def test_latency_spikes_are_those_of_all_shards(cluster, connect):
