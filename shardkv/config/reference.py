@@ -55,13 +55,14 @@ def _table(title: str, rows: Iterable[Option[Any]], config: Config) -> str:
 
 def conf(config: Config) -> str:
     """The text of docs/redis.conf: every option at its default, as a comment."""
-    lines = ["# All options with their defaults. Uncomment a line to change it."]
+    lines = ["# All options with their defaults. Uncomment a line to change it, and fill in what stands in <>."]
     for title, rows in groups(config):
-        lines += ["", "", f"#### {title[0].upper()}{title[1:]}"]
-        for option in rows:
-            if option.hidden or option.no_effect or option.file_only:
-                continue
+        shown = [option for option in rows if not (option.hidden or option.no_effect or option.file_only)]
+        if shown:
+            lines += ["", "", f"#### {title[0].upper()}{title[1:]}"]
+        for option in shown:
             lines += ["", *wrap(option.doc, 100, initial_indent="# ", subsequent_indent="# ", break_on_hyphens=False)]
             value = getattr(config, option.attribute)
-            lines += [f"#{line}" for line, _ in option.kind.lines(option.name, value, option.default)]
+            written = option.kind.lines(option.name, value, option.default)
+            lines += [f"#{line}" for line, _ in written] or [f"# {option.name} <{option.kind.label}>"]
     return "\n".join(lines) + "\n"

@@ -27,6 +27,10 @@ def test_the_file_to_start_from_is_one_that_is_read() -> None:
     }
 
 
+def test_the_file_to_start_from_names_an_option_without_a_default() -> None:
+    assert "# requirepass <text>" in conf(load_config()).splitlines()
+
+
 def test_every_option_is_explained_in_sentences() -> None:
     for option in Config.options.values():
         assert option.doc[0].isupper(), option.name
