@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable
-from contextlib import AsyncExitStack
+from collections.abc import AsyncGenerator, Callable
+from contextlib import AsyncExitStack, aclosing
 from dataclasses import dataclass
 from functools import wraps
 from pathlib import Path
@@ -15,11 +15,14 @@ import click
 from shardkv.errors import ReplyError
 from shardkv.keyspace.blessings import bless_request
 from shardkv.keyspace.slots import key_slot
+from shardkv.persist.rdb.faults import PATH_HASH
+from shardkv.persist.rdb.opcodes import VALKEY_PATH_HASH
 
 from ..access import Access, tls_context
 from ..address import USUAL_PORT, Address, Place, address_word, name_place, place_word
 from ..client import Client, connect
 from ..exits import Failure, run
+from ..live.changes import shown
 from ..live.command import ImportOptions, import_live
 from ..live.servers import page_in
 from ..module_data import requests_of_server
@@ -190,6 +193,8 @@ def migrate_all(
                     raise Failure(f"{server} is itself part of a cluster (nothing was changed)")
                 if any(name.startswith("db") and name[2:].isdigit() and name != "db0" for name in info):
                     raise Failure(f"{server} has keys in databases other than 0 (nothing was changed)")
+                if "valkey_version" in info:
+                    await _refuse_path_hashes(client)
                 return keys_in(info)
 
         total = run(examine)
@@ -201,6 +206,28 @@ def migrate_all(
         run(lambda: copy_definitions(server, outside, seen, access, replace))
         brought = run(lambda: bring(server, outside, owners, access, total, copy, replace, quiet=as_json))
     finish("import", "done", as_json, f"{brought} key(s) imported.", keys=brought)
+
+
+async def _scan(source: Client) -> AsyncGenerator[list[bytes], None]:
+    """The pages of one whole SCAN."""
+    cursor = None
+    while cursor != b"0":
+        cursor, names = page_in([await source.ask("SCAN", cursor or 0, "COUNT", SCAN_COUNT)], 0, source.address)
+        yield [key for _, key in names]
+
+
+async def _refuse_path_hashes(source: Client) -> None:
+    """Look at the payload of one key of each unusual type, before any key is moved. Raises Failure."""
+    known = {b"none", b"string", b"list", b"set", b"zset", b"hash", b"stream"}
+    async with aclosing(_scan(source)) as pages:
+        async for keys in pages:
+            for key, kind in zip(keys, await source.many([("TYPE", key) for key in keys]), strict=True):
+                if not isinstance(kind, bytes):
+                    raise Failure(f"{source.address} answered TYPE with: {kind} (nothing was changed)")
+                if kind not in known and isinstance(payload := await source.ask("DUMP", key), bytes):
+                    if payload[0] == VALKEY_PATH_HASH:
+                        raise Failure(f"the key {shown((0, key))} is {PATH_HASH} (nothing was changed)")
+                    known.add(kind)
 
 
 async def copy_definitions(source: Address, outside: Access, seen: Survey, access: Access, replace: bool) -> None:
@@ -228,17 +255,16 @@ async def bring(
     options = [*(["COPY"] if copy else []), *(["REPLACE"] if replace else [])]
     if access.password is not None:
         options += ["AUTH2", access.user, access.password] if access.user else ["AUTH", access.password]
-    brought, cursor = 0, b"0"
+    brought = 0
     async with AsyncExitStack() as stack:
         client = await stack.enter_async_context(connect(source, outside))
         progress = stack.enter_context(Progress(quiet=quiet))
         places = {node.address for node in owners.values()}
         targets = {place: await stack.enter_async_context(connect(place, access)) for place in places}
         evicted = {target: await _evicted_keys(target) for target in targets.values()}
-        while True:
-            cursor, names = page_in([await client.ask("SCAN", cursor, "COUNT", SCAN_COUNT)], 0, source)
+        async for keys in await stack.enter_async_context(aclosing(_scan(client))):
             groups: dict[Address, list[bytes]] = defaultdict(list)
-            for _, key in names:
+            for key in keys:
                 groups[owners[key_slot(key)].address].append(key)
             for place, group in groups.items():
                 await _migrate(client, targets[place], group, options)
@@ -247,8 +273,6 @@ async def bring(
                 if await _evicted_keys(target) > before:
                     raise Failure(f"{target.address} has evicted keys during the import: raise its maxmemory")
             progress.update("Keys imported", min(brought, total), max(total, brought))
-            if cursor == b"0":
-                break
         if not copy and (left := keys_in(parse_info(await client.text("INFO", "keyspace")))):
             raise Failure(f"{source} still has {left} key(s): stop its clients, and run the command again")
     return brought

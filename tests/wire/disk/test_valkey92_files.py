@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from io import BytesIO
 from pathlib import Path
 
+import hiredis
 import lz4.frame
 import pytest
 from shardkv_cli.exits import Failure
@@ -17,6 +19,7 @@ from shardkv.persist.aof.records import encode
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.primitives import plain_string
 from shardkv.persist.rdb.reader import RdbReader
+from tests.properties.test_backup import admin, lone_cluster
 from tests.support.engine_client import EngineClient
 from tests.support.fake_primary import FakePrimary, greet, until_closed
 from tests.support.processes import Node, wait_for
@@ -114,6 +117,31 @@ def test_an_import_names_a_path_hash_before_it_copies_a_key() -> None:
     assert [name for name, _ in Restores(BytesIO(snapshot(KEY)))] == [(0, b"k")]
     with pytest.raises(Failure, match=r"path hash.*tree"):
         next(iter(Restores(BytesIO(snapshot(KEY, PATH_HASH)))))
+
+
+def test_an_import_by_keys_names_a_path_hash_before_it_moves_one() -> None:
+    replies = {
+        b"INFO": b"$20\r\nvalkey_version:9.2.0\r\n",
+        b"SCAN 0": b"*2\r\n$1\r\n7\r\n*1\r\n$1\r\nk\r\n",
+        b"SCAN 7": b"*2\r\n$1\r\n0\r\n*1\r\n$4\r\ntree\r\n",
+        b"TYPE k": b"+string\r\n",
+        b"TYPE tree": b"+pathhash\r\n",
+        b"DUMP tree": b"$1\r\n\x17\r\n",
+    }
+    commands = set()
+
+    def say(sock, number):
+        reader = hiredis.Reader()
+        while data := sock.recv(4096):
+            reader.feed(data)
+            while words := reader.gets():
+                commands.add(words[0])
+                sock.sendall(replies.get(b" ".join(words[:2]), b"+OK\r\n"))
+
+    with FakePrimary(say) as valkey, lone_cluster() as node:
+        done = admin("import", f"127.0.0.1:{node.port}", "--from", f"127.0.0.1:{valkey.port}", "--yes")
+    assert re.search(r"tree.* is a path hash.*nothing was changed", done.output)
+    assert (done.exit_code, commands - {b"CLIENT", b"PING"}) == (1, {b"INFO", b"SCAN", b"TYPE", b"DUMP"})
 
 
 def test_an_aof_names_a_path_hash() -> None:
