@@ -55,8 +55,9 @@ def test_evicted_keys_are_missed_and_expired_ones_are_not(tmp_path: Path) -> Non
     with Node(save="", dir=str(tmp_path)) as old, lone_cluster() as node:
         ask(old, "MSET", *(word for number in range(100) for word in (number, "x" * 100_000)))
         with old.client() as client:
-            client.pipeline([("SET", "s", 1, "PX", 300), ("HSETEX", "h", "PX", 300, "FIELDS", 1, "f", 1), ("SAVE",)])
-        wait_for(lambda: not ask(old, "EXISTS", "s", "h"), 60)
+            lines = "SET s 1 PX 300", "HSETEX h PX 300 FIELDS 1 f 1", "SADDEX e PX 300 MEMBERS 1 m", "SAVE"
+            client.pipeline([line.split() for line in lines])
+        wait_for(lambda: not ask(old, "EXISTS", "s", "h", "e"), 60)
         for words in (["restore", place(node), tmp_path], ["import", place(node), "--from", place(old), "--copy"]):
             ask(node, "FLUSHALL")
             ask(node, "CONFIG", "SET", "maxmemory", "6mb", "maxmemory-policy", "allkeys-random")

@@ -98,3 +98,33 @@ def test_an_import_brings_the_new_data(cluster, client, is_live, tmp_path):
         done = run_admin("import", *(live if is_live else [target, "--from", address(source)]), "--yes")
     assert done.returncode == 0, done.stderr
     assert ask(client.must, reads) == wanted
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("durability", ["quorum", "local"])
+def test_the_new_data_survive_a_move_crashes_and_a_restart_of_all_nodes(durability):
+    reads = "SPEXPIRETIME a MEMBERS 2 x y; DUMP b; DUMP c; BLESS GET a; BLESS GET b"
+
+    def read_equal_copies():
+        cluster.wait_until_ok()
+        wait_for(lambda: run_admin("check", address(cluster.nodes[0]), "--data").returncode == 0, 60)
+        with connect(cluster) as client:
+            return ask(client.must, reads)
+
+    options = {"durability": durability, "appendonly": True, "cluster_node_timeout": 3000}
+    with shardkv.Cluster(shards=3, replicas=2, endpoint=True, **options) as cluster:
+        with connect(cluster) as client:
+            ask(client.must, f"SADDEX a PXAT {FAR} MEMBERS 1 x; SADD a y; BLESS SET a NO-EVICT; RESTORE b 0 <bitmap>")
+            ask(client.must, "SETBIT b 99 1; CMS.INITBYDIM c 2 2 CELL_SIZE 1; CMS.INCRBY c x 3")
+        wanted = read_equal_copies()
+        for key, neighbour in ("a", "f"), ("b", "g"), ("c", "e"):
+            cluster.reshard(key, cluster.primary_of(neighbour))
+            assert read_equal_copies() == wanted
+            killed = cluster.kill_primary_of(key)
+            cluster.wait_until_ok()
+            cluster.restart(killed)
+            assert read_equal_copies() == wanted
+        for step in cluster.kill, cluster.restart:
+            for node in cluster.nodes:
+                step(node)
+        assert read_equal_copies() == wanted
