@@ -45,6 +45,13 @@ def check_module(module: Module | str, requests: Iterable[Request]) -> None:
     """Run ``requests`` in order, then broken variants of them, and raise AssertionError at the first check that fails.
 
     ``module`` is a ``Module`` or a name as for ``loadmodule``. A request is a list of words, or a line as for a shell.
+
+    - No request raises a Python error, and one that replies with an error changes nothing.
+    - Each change is propagated, stays in the slots of the named keys, and gives the same data on a replica with another
+      clock and seed.
+    - A snapshot, a rewritten AOF and COPY reproduce the values, and ``memory()`` is within 25 % (plus 1 KB) of what
+      they allocate.
+    - A user without access to the keys is refused.
     """
     __tracebackhide__ = True
     checker = _Checker(resolve(anchored(module)) if isinstance(module, str) else module)

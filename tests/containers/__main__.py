@@ -3,7 +3,8 @@
     python -m tests.containers [--folder FOLDER [--no-build]] [arguments for pytest]
 
 The program runs itself three times: outside the sandbox, inside it with the machine's network to build, and inside it
-without a network to test.
+without a network to test. It needs root and Debian, and has been run only with cgroups of version 1. ``--folder`` keeps
+the images for the next run. Each test module here covers the image, compose.yaml, the units or the manifest.
 """
 
 from __future__ import annotations

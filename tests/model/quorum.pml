@@ -6,7 +6,7 @@
 
    The model leaves out the comparison of disks after all members have restarted, and TAKEOVER. All three nodes are
    acceptors here; acceptors.pml lets them change.
-   -DWITHOUT=n removes rule n. `make model` sets the bounds. */
+   -DWITHOUT=n removes rule n. `make model` sets the bounds, which are one write and up to three terms. */
 
 #define RULE(n)      (WITHOUT != n)
 #define BIT(n)       (1 << (n))

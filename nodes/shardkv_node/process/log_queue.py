@@ -2,7 +2,7 @@
 
 While the log keeps up, a caller waits until its line is written, so a node that crashes or is killed has lost no line.
 That waiting is limited to a small part of each second. Beyond it, lines are queued without waiting. A full queue drops
-lines, and the log later says how many.
+lines, and the log later says how many. A node that exits waits a second for its queued lines.
 """
 
 from __future__ import annotations

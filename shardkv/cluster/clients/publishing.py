@@ -4,6 +4,8 @@ Messages wait for a link that is being opened. They are dropped and counted if t
 suspected meanwhile. On an open link, the bus lets all other kinds of messages go first. So a large message is sent as
 fragments of the concatenated channel and payload, each with its offset. A fragment that does not continue the sender's
 previous one is dropped, because its beginning was lost with an earlier link.
+
+Nothing can overtake the messages that are already in the sockets' buffers, which hold less than a megabyte.
 """
 
 from __future__ import annotations

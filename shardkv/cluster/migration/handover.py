@@ -1,6 +1,11 @@
 """The handover at the end of an atomic migration, in which slots change their owner exactly once. This module is the
 source's part, and ``taking.py`` is the target's.
 
+When the target has caught up, the source sends ACCEPT, and the target answers with the number of an *offer*. The source
+records the offer, and offers again if it suspects the target meanwhile. Then it pauses writes to the slots, sends the
+last ones, and sends TAKE with that number. The target records its decision on its replicas and its disk, and claims the
+slots with a new epoch. The source sees the claim, redirects its clients, and deletes the keys (``losses.py``).
+
 1. Each offer has a number and one outcome: it is taken or withdrawn. The target draws the number and keeps it only in
    memory, so no other process can take the offer. A message with the number of an offer that is over changes nothing.
 2. The target draws a number only if it takes writes. The source pauses nothing before it has the number, and before the

@@ -9,7 +9,7 @@ which is therefore added. So is the pause of an idle client, if only a write can
 The events of a story are the messages that arrive at the faulty host and the changes of any view. In a story with a
 migration, they are the steps of the handover, and the faults ``AT_EVERY_STEP`` strike its two hosts at each. For any
 other fault the seed chooses a few events, unless all are asked for. In a pair, the first fault strikes at one event,
-and the second at a change of a view that follows from it.
+and the second at a change of a view that follows from it. ``is_paired`` says which clusters get pairs.
 """
 
 from __future__ import annotations
