@@ -126,6 +126,7 @@ groups:
           2 * count by (job, ip) (redis_cluster_voter) >= on (job) group_left count by (job) (redis_cluster_voter)
           and on (job) job:shardkv_hosts:count > 1
           and on (job) redis_durability_quorum == 1
+          unless on (job) min by (job) (redis_cluster_voters_record_sets) == 1
         for: 10m
         labels: { severity: warning }
         annotations: { summary: "Losing this host leaves too few nodes for durability quorum." }

@@ -35,6 +35,7 @@ def test_nodes_report_their_votes_copies_and_readiness(cluster_nodes):
     wait_for(lambda: value(families(ports[0]), "redis_durability_copies_in_sync") == 3, 20)
     wait_for(lambda: all(value(families(port), "redis_cluster_copy") == 1 for port in ports), 20)
     assert [value(families(port), "redis_cluster_voter", ip="127.0.0.1") for port in ports] == [1, 1, 1]
+    wait_for(lambda: all(value(families(port), "redis_cluster_voters_record_sets") == 1 for port in ports), 20)
     with nodes[0].client() as client:
         assert client("NOSUCHCOMMAND").code == "ERR"  # errors have a metric once there is one
     found = [sample for port in ports for sample in samples(families(port))]
@@ -88,6 +89,8 @@ CASES = [
     ("a1* b2* c3* b1 c2 a3", {}, ""),
     ("b1* b2* c3* a1 c2 a3", {}, "HostHasMostVotes"),
     ("a1* b1* c1* a1", {}, "HostHasMostNodes"),
+    ("a1* b1* c1* a1", {"redis_cluster_voters_record_sets": 0}, "HostHasMostNodes"),
+    ("a1* b1* c1* a1", {"redis_cluster_voters_record_sets": 1}, ""),
     ("a1* b2* c3* a1 c2 b3", {}, "ShardOnOneHost"),
     ("a1* b2* c3* b1 c2 a3", {"redis_cluster_copy": 0}, "ReplicaCannotTakeOver ShardOnOneHost"),
     ("a1* a1 a1", {}, "TooFewVoters"),
