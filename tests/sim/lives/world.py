@@ -6,6 +6,7 @@ import re
 from collections import Counter, defaultdict
 from dataclasses import dataclass
 from itertools import count
+from math import inf
 from random import Random
 
 from shardkv.cluster.bus.messages import needs_current_offset
@@ -119,6 +120,8 @@ class LivingWorld(MigratingWorld):
     def _hear(self, host, line):
         self.diary.append((self.now, host.name, line.text))
         self.reached.update(branches_in(line.text))
+        if line.text.startswith("Elected again"):
+            self._note_reelection(host.name)
 
     def story(self, *, with_logs):
         """The diary as lines, with the nodes' names in place of their IDs."""
@@ -152,12 +155,20 @@ class LivingWorld(MigratingWorld):
         if winner != host.name and self.now < moment + self.shape.node_timeout and not reply.operation.reads:
             self.excused.add(reply.operation.value)  # The former primary's lease has not ended yet.
 
-    def _excuse_what_it_lacks(self, name):
+    def _excuse_what_it_lacks(self, name, during=(-inf, inf)):
         """A node becomes the primary. Its shard loses the writes that have not reached it."""
+        writes = [each for each in self.operations if not each.reads and during[0] <= each.began <= during[1]]
         for key, shard in self._shard_of_key.items():
             if shard == self.shard_of(name):
-                written = {each.value for each in self.operations if each.key == key and not each.reads}
+                written = {each.value for each in writes if each.key == key}
                 self.excused |= written - set(self.values(name, key))
+
+    def _note_reelection(self, name):
+        """A primary is elected again, because the voters never heard of the last winner. That one had one lease."""
+        moment, winner = self._elected_at.get(self.shard_of(name), (0.0, name))
+        if winner != name:
+            self._excuse_what_it_lacks(name, during=(moment, moment + self.shape.node_timeout))
+            self._elected_at[self.shard_of(name)] = self.now, name
 
     # ---- the nodes
 
