@@ -268,7 +268,7 @@ def _learn(core: Core, peer: Peer, header: Header, link: int) -> None:
     if _is_older(header, peer.arrivals.applied_header) or _precedes_election(core, header):
         return
     peer.arrivals.applied_header = header
-    if not header.mflags & UNCONFIRMED:
+    if header.fence or not header.mflags & UNCONFIRMED:
         peer.announced.fence = header.fence
     view = core.view
     if header.primary is not None:  # A former primary's slots pass to its successor, and do not become free.

@@ -166,7 +166,7 @@ class Announced:
     is_before_0_9: bool = False
     """Whether the peer has been heard, and runs a version before 0.9.0."""
     fence: int = 0
-    """``Header.fence`` when the peer was last confirmed, or was a replica."""
+    """The last ``Header.fence``. A primary that has forgotten it in a restart clears it only once it is confirmed."""
     discovered: bool = False
     """Whether a Sentinel client has asked the peer for an address."""
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from shardkv.cluster.admin.describe import shards_reply
-from shardkv.cluster.bus.messages import Ping, Receipt
+from shardkv.cluster.bus.messages import UNCONFIRMED, Ping, Receipt
 from shardkv.cluster.events import Received
 from shardkv.cluster.failover import comparison
 from shardkv.cluster.orders import BumpEpoch, Failover, ForgetNode, GiveSlots, Replicate
@@ -161,6 +161,58 @@ def test_a_replica_that_has_missed_a_handover_takes_over_only_by_force(seed, vot
     assert any("has missed a handover" in line for line in world.hosts["n2"].logs)
     assert world.order("n4", Failover(force=True)) == OK
     served_by(world, SLOT, "n4")
+
+
+def test_the_voters_learn_of_a_handover_from_a_primary_that_has_lost_its_lease(seed):
+    world = cluster_with_empty_shard(seed, quorum=False, validity_factor=0)
+    isolate(world, "n4")
+    world.drops = lambda sender, receiver, message: (
+        sender == "n1" and receiver != "n0" and message.header.fence and not message.header.mflags & UNCONFIRMED
+    )
+    move(world, SLOT, "n0", "n1")
+    world.crash("n1")
+    world.heal()
+    world.wait(4 * NODE_TIMEOUT)
+    assert any("has missed a handover" in line for line in world.hosts["n2"].logs)
+    assert world.view("n4").me.is_replica
+
+
+def cluster_with_spares(seed):
+    """Three shards without a voter list or quorum. n6 and n7 are primaries without slots."""
+    world = MigratingWorld(8, seed, node_timeout=NODE_TIMEOUT, migration_barrier=9, quorum=False, validity_factor=0)
+    world.form_shards(3, 1)
+    world.wait(3)
+    write(world, SLOT, 1)
+    return world
+
+
+def test_primaries_that_become_voters_after_a_handover_do_not_undo_it(seed):
+    world = cluster_with_spares(seed)
+    world.partition(["n1"], ["n2", "n4", "n6", "n7"])
+    world.start(world.move_atomically(SLOT, "n0", "n1"))
+    world.wait(2 * NODE_TIMEOUT)
+    move(world, THIRD, "n2", "n6")
+    move(world, THIRD + 1, "n2", "n7")
+    follows(world, "n1", "n4")
+    world.heal()
+    served_by(world, SLOT, "n0")
+    assert world.final(SLOT) == [1]
+
+
+@pytest.mark.parametrize("event", ["the replica returns", "the primary returns", "the primary fails"])
+def test_a_handover_that_misses_a_replica_and_a_primary_goes_on_when(seed, event):
+    world = cluster_with_spares(seed)
+    world.partition(["n1"], ["n4", "n6"])
+    world.start(world.move_atomically(SLOT, "n0", "n1"))
+    world.wait(3 * NODE_TIMEOUT)
+    assert not world.view("n1").me.slots >> SLOT & 1
+    if event == "the primary fails":
+        world.crash("n6")
+    else:
+        world.heal()
+        world.partition(["n1"], ["n6" if event == "the replica returns" else "n4"])
+    served_by(world, SLOT, "n1")
+    assert world.final(SLOT) == [1]
 
 
 def test_no_slot_moves_between_two_primaries_that_are_cut_off_together(seed):

@@ -5,14 +5,20 @@ that was not connected could be elected. It would serve a slot that has left, or
 connected replicas have the state, the primary names its offset in ``Header.fence``, and renews its lease. A voter that
 has seen this header refuses a candidate with a smaller offset, unless the failover is forced. It keeps that
 offset only in memory, so after its restart it must hear the primary again.
+
+Without a voter list the voters are the primaries with slots. Other handovers change that set, even unseen by this node,
+so a majority of it is not enough. While a replica lacks the offset, every primary that has not failed must know it.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ..leases.write_lease import is_renewed_since, partners
+from ..leases.write_lease import is_renewed_since
 from ..liveness.gossip import ping_without_gossip
+from ..peers import Peer
+from ..timing import RECHECK
+from ..topology.nodes import FAIL, MYSELF, UNKNOWN_YET
 from ..voters.leases import renew_lease, renew_lease_now
 from .slot_state import SlotState
 from .state import Fence
@@ -40,7 +46,7 @@ def raise_fence(core: Core, offset: int) -> None:
 
 
 def tend_fence(core: Core) -> None:
-    """Raise the fence if a handover waits for that, and note when most voters know it."""
+    """Raise the fence if a handover waits for that, and note when enough nodes know it."""
     fence, state = core.fence, core.succession.state
     if not _needs_fence(core):
         core.fence = Fence()
@@ -52,9 +58,25 @@ def tend_fence(core: Core) -> None:
         raise_fence(core, core.data.replicated_offset)
     if fence.secured is fence.state:
         return
-    if is_renewed_since(core, fence.raised_at):
+    behind, unaware = _replicas_behind(core), _unaware_primaries(core)
+    if is_renewed_since(core, fence.raised_at) and not (behind and unaware):
         fence.secured = fence.state
         return
-    for peer in (core.peers[node] for node in partners(core)):
-        if peer.links.is_up and not peer.pings.unanswered_since and peer.pings.acked < fence.raised_at:
+    for peer in unaware + behind if unaware else ():
+        pings = peer.pings
+        if peer.links.is_up and not pings.unanswered_since and pings.acked < max(fence.raised_at, core.now - RECHECK):
             ping_without_gossip(core, peer)
+
+
+def _replicas_behind(core: Core) -> list[Peer]:
+    mates = (core.peers[node.id] for node in core.view.shard_mates)
+    return [peer for peer in mates if peer.announced.offset < core.fence.offset]
+
+
+def _unaware_primaries(core: Core) -> list[Peer]:
+    """Return the primaries that could become voters, and may not have seen the fence."""
+    nodes = () if core.view.voter_list.ids else core.view.nodes.values()
+    peers = (
+        core.peers[node.id] for node in nodes if node.is_primary and not node.flags & (MYSELF | FAIL | UNKNOWN_YET)
+    )
+    return [peer for peer in peers if peer.pings.backed < core.fence.raised_at]
