@@ -34,11 +34,14 @@ def stop_a_primary(world: World, load: Load) -> None:
 
 
 def cut_a_primary_off(world: World, load: Load) -> None:
-    """A primary is cut off from all others for three node timeouts; a client on its side writes on."""
+    """A primary is cut off from all others for at least three node timeouts; a client on its side writes on."""
     primary, replica = world.shard_of(TAGS[0])
     assert primary is world.servers[0]
     world.partition()
     wait_for(lambda: world.is_primary(replica), 30, "the replica takes over")
+    writes = load.shards[0].acknowledged
+    before = len(writes)
+    wait_for(lambda: len(writes) > before, 30, "the client on the other side writes to the new primary")
     time.sleep(max(0.0, world.cut_at + 3 * NODE_TIMEOUT_MS / 1000 - time.monotonic()))
     world.heal()
 
