@@ -91,6 +91,13 @@ def test_a_replaced_target_raises_no_epoch_for_its_old_mark(seed):
     assert not any("configEpoch" in line for line in world.hosts["n1"].logs)
 
 
+def test_the_voters_relay_a_withdrawal_between_primaries_that_cannot_reach_each_other(seed):
+    world = cluster_with_empty_shard(seed)
+    doubt(world, offer(world, 1 << SLOT, "n0", "n1"), "n0")
+    world.partition(["n0"], ["n1"])
+    served_by(world, SLOT, "n0")
+
+
 def test_a_shard_without_slots_gets_a_successor_who_ends_the_doubt(world):
     doubt(world, offer(world, 1 << SLOT, "n0", "n6"), "n0")
     world.crash("n6")

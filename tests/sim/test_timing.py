@@ -11,6 +11,7 @@ from shardkv.cluster.liveness import failure_detection, gossip
 from shardkv.cluster.orders import AddSlots, DelSlots, SetSlotNode
 from shardkv.cluster.quorum import selection
 from shardkv.cluster.quorum.in_sync import Copy, CopyState
+from shardkv.cluster.topology.nodes import FAILING, PFAIL
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.outages import faults
 from tests.sim.outages.world import OutageWorld
@@ -42,6 +43,13 @@ def test_a_lease_ends_well_before_the_voters_promise(seed):
     assert promises.reason_to_refuse(world.id("n0"), world.id("n1"), end + 0.04 * NODE_TIMEOUT)
 
 
+def test_a_lease_always_outlasts_a_silence_of_half_a_node_timeout(seed):
+    world = one_shard(seed)
+    for _ in range(30):
+        world.wait(0.1 * NODE_TIMEOUT)
+        assert world.machine("n0").leased_until > world.now + world.hosts["n0"].skew + 0.5 * NODE_TIMEOUT
+
+
 def test_a_voter_does_not_ping_nodes_that_speak_by_themselves(seed):
     world = one_shard(seed, others=1)
     world.wait(2 * NODE_TIMEOUT)
@@ -58,6 +66,51 @@ def test_a_primary_stays_when_its_streams_break_for_a_moment(seed):
         world._redial(name)
     world.wait(0.4 * NODE_TIMEOUT)
     assert not requests
+
+
+@pytest.mark.parametrize(("cut", "patience"), [(0.8, 0.45), (3, 0.72)], ids=["new links", "cut off"])
+def test_a_primary_gives_its_replicas_time_to_reconnect_after_a_partition(seed, cut, patience):
+    world = OutageWorld(seed, quorum=True)
+    faults.lose_data_port(world, "n0")
+    for name in ("n1", "n2"):
+        world._redial(name)
+    world.partition(["n0"], ["n1"], ["n2"])
+    world.wait(cut * NODE_TIMEOUT)
+    world.heal()
+    requests = record(world, "n0", StepAside)
+    world.until(lambda: len(world.view("n0").reachable_voters()) > 1, NODE_TIMEOUT, "it hears a voter", 0.01)
+    assert world.until(lambda: requests, 3 * NODE_TIMEOUT, "it steps down", 0.01) > patience * NODE_TIMEOUT
+
+
+def test_a_primary_that_has_asked_for_a_successor_takes_no_replica_for_a_while(seed):
+    world = OutageWorld(seed, quorum=True)
+    requests = record(world, "n0", StepAside)
+    world.drops = lambda _, __, message: isinstance(message, StepAside)
+    faults.lose_data_port(world, "n0")
+    world.until(lambda: requests, 3 * NODE_TIMEOUT, "it steps down", 0.01)
+    assert world.machine("n0").checks_replicas
+    world.until(lambda: not world.machine("n0").checks_replicas, NODE_TIMEOUT, "replicas may sync again")
+
+
+def test_a_peer_that_accepts_links_but_is_slow_to_answer_gets_ever_more_time(seed):
+    world = one_shard(seed)
+    world.drops = lambda sender, *_: sender == "n2"
+    links, dials = world.machine("n0")._core.peers[world.id("n2")].links, set()
+    for _ in range(60):
+        world.wait(1)
+        dials.add(links.dialled_at)
+    assert pauses(sorted(dials))[-1] > 4 * NODE_TIMEOUT
+
+
+def test_a_voter_that_was_cut_off_does_not_add_its_suspicion_to_a_report(seed):
+    world = one_shard(seed, others=1)
+    world.partition(["n1"], ["n0", "n2", "n3"])
+    world.wait(3 * NODE_TIMEOUT)
+    core = world.machine("n1")._core
+    peer = core.peers[world.id("n3")]
+    peer.failure.reports[world.id("n0")] = core.now
+    failure_detection.mark_failed_if_agreed(core, peer)
+    assert core.view.nodes[peer.id].flags & FAILING == PFAIL
 
 
 def test_the_first_answers_after_a_new_timeout_count(seed):

@@ -16,7 +16,7 @@ TESTS = {
     "DRIFT": (0, "timing", "before_the_voters_promise"),
     "LATE": (0, "timing", "does_not_ping_nodes"),
     "HINT_INTERVAL": (NEVER, "patience", "two_busy_replicas"),
-    "RENEWAL": (1, "acceptors", "replacement_of_the_third"),
+    "RENEWAL": (1, "timing", "always_outlasts"),
     "TAIL_PATIENCE": (0, "outages", "on_their_way_to_a_sibling"),
     "SILENCE": (NEVER, "watching", "replaces_its_dead_links"),
     "UNFOLLOWED": (0, "timing", "streams_break"),
