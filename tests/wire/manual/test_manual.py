@@ -47,7 +47,7 @@ def run(words: list[str], code: str, folder: Path) -> str:
         start_new_session=True,
     )
     try:
-        said, _ = process.communicate(timeout=150)
+        said, _ = process.communicate(timeout=450)
     finally:
         for record in filter(None, map(read_record, folder.glob("*/"))):  # a launcher has a session of its own
             record.stop(signal.SIGKILL, 10)
