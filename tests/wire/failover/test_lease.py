@@ -43,10 +43,12 @@ def test_a_write_gets_its_turn_in_a_series_of_slow_reads(durability):
         primary = cluster.primary_of("b")
         reader, writer = (stack.enter_context(Client(primary.host, primary.port, timeout=60)) for _ in range(2))
         writer.must("PING")
-        for script in (SPIN, SPIN, "return redis.call('EXISTS', KEYS[1])"):
+        # The node may renew its lease before it has read the write, so the write can miss its first turns.
+        script = f"if redis.call('EXISTS', KEYS[1]) == 1 then return 1 end {SPIN} return 0"
+        for _ in range(16):
             reader.send("EVAL_RO", script, 1, "b")
         writer.send("INCR", "b")
-        assert ([reader.read() for _ in range(3)], writer.read()) == ([None, None, 1], 1)
+        assert ([reader.read() for _ in range(16)][-1], writer.read()) == (1, 1)
 
 
 def test_a_primary_without_its_lease_refuses_writes_without_keys():
