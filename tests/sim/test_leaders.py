@@ -119,6 +119,20 @@ def test_a_primary_rejoins_its_shard_although_all_its_slots_are_elsewhere(world)
     follows(world, "n6", "n7")
 
 
+def test_a_replaced_primary_follows_a_successor_that_has_left_the_emptied_shard(world):
+    move(world, SLOT, "n0", "n6")
+    world.wait(2)
+    world.drops = lambda sender, receiver, message: "n6" in (sender, receiver)
+    served_by(world, SLOT, "n7")
+    world.wait(NODE_TIMEOUT)
+    move(world, SLOT, "n7", "n0")
+    world.wait(NODE_TIMEOUT)
+    assert world.order("n7", Replicate(world.id("n0"), empty=True)) == OK
+    world.wait(NODE_TIMEOUT)
+    world.drops = None
+    follows(world, "n6", "n0")
+
+
 def test_the_offset_of_another_shard_wins_no_election(seed):
     world = cluster_with_empty_shard(seed, quorum=False, validity_factor=0)
     for value in range(20):

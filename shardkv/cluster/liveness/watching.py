@@ -52,11 +52,14 @@ def choose_watched(core: Core) -> None:
 
 def _needed_nodes(core: Core) -> set[NodeId]:
     """Return the listed voters, the shard, the front, and the nodes with which this one moves slots. A replica needs
-    the other replicas only when its primary fails."""
+    the other replicas only when its primary fails. The shard's last leader is needed even after it has left, because
+    only its pong lets this node leave too (``leaders.py``)."""
     view = core.view
+    leader = view.leaders.get(view.me.shard_id)
     partners = {*view.taken, *view.migrating.values(), *view.importing.values()}
     nodes = [
         view.my_shard_primary,
+        None if leader is None else view.nodes.get(leader.node),
         *(view.shard_mates if view.me.is_primary or view.my_shard_primary.flags & FAILING else ()),
         serving(view) if core.settings.endpoint_port else None,
         *(view.successor_of(view.nodes[node]) for node in partners),

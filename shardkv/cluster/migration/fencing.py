@@ -61,10 +61,15 @@ def tend_fence(core: Core) -> None:
     behind, unaware = _replicas_behind(core), _unaware_primaries(core)
     if is_renewed_since(core, fence.raised_at) and not (behind and unaware):
         fence.secured = fence.state
-        return
-    for peer in unaware + behind if unaware else ():
+    elif unaware:
+        _ask_again(core, unaware + behind)
+
+
+def _ask_again(core: Core, peers: list[Peer]) -> None:
+    recently = max(core.fence.raised_at, core.now - RECHECK)
+    for peer in peers:
         pings = peer.pings
-        if peer.links.is_up and not pings.unanswered_since and pings.acked < max(fence.raised_at, core.now - RECHECK):
+        if peer.links.is_up and not pings.unanswered_since and pings.acked < recently:
             ping_without_gossip(core, peer)
 
 
