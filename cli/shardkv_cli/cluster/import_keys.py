@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import AsyncGenerator, Callable
 from contextlib import AsyncExitStack, aclosing
@@ -193,7 +194,7 @@ def migrate_all(
                     raise Failure(f"{server} is itself part of a cluster (nothing was changed)")
                 if any(name.startswith("db") and name[2:].isdigit() and name != "db0" for name in info):
                     raise Failure(f"{server} has keys in databases other than 0 (nothing was changed)")
-                if "valkey_version" in info:
+                if _may_have_path_hashes(info):
                     await _refuse_path_hashes(client)
                 return keys_in(info)
 
@@ -214,6 +215,10 @@ async def _scan(source: Client) -> AsyncGenerator[list[bytes], None]:
     while cursor != b"0":
         cursor, names = page_in([await source.ask("SCAN", cursor or 0, "COUNT", SCAN_COUNT)], 0, source.address)
         yield [key for _, key in names]
+
+
+def _may_have_path_hashes(info: dict[str, str]) -> bool:
+    return tuple(map(int, re.findall("[0-9]+", info.get("valkey_version", "")))) >= (9, 2)
 
 
 async def _refuse_path_hashes(source: Client) -> None:

@@ -144,6 +144,18 @@ def test_an_import_by_keys_names_a_path_hash_before_it_moves_one() -> None:
     assert (done.exit_code, commands - {b"CLIENT", b"PING"}) == (1, {b"INFO", b"SCAN", b"TYPE", b"DUMP"})
 
 
+def test_an_import_by_keys_needs_no_type_or_dump_on_an_earlier_valkey(valkey) -> None:
+    with valkey.client() as source, lone_cluster() as node, node.client() as target:
+        source("SET", "k", "v")
+        source("ACL", "SETUSER", "mover", "on", ">secret", "~*", "+@all", "-type", "-dump")
+        try:
+            url = f"redis://mover:secret@127.0.0.1:{valkey.port}"
+            done = admin("import", f"127.0.0.1:{node.port}", "--from", url, "--yes")
+        finally:
+            source("ACL", "DELUSER", "mover")
+        assert (done.exit_code, target("GET", "k")) == (0, b"v"), done.output
+
+
 def test_an_aof_names_a_path_hash() -> None:
     with pytest.raises(ReplayFault, match="'tree' is a path hash"):
         Replay(EngineClient().engine).feed([[b"PHSET", b"tree", b"p"]])
