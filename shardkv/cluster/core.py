@@ -74,6 +74,8 @@ class Core:
         self.position = Position(loading=True)
         self.discovered = False
         # Who may serve
+        self.left_shard_at = float("-inf")
+        """When this node last changed its shard. An answer to a request up to then is about the former shard."""
         self.standing = Standing(Phase.LOADING, "it is loading its data")
         self.was_confirmed = False
         """Whether this node was confirmed after the last event (``confirmation.py``)."""
@@ -156,6 +158,8 @@ class Core:
         assert not (view.me.is_replica and view.me.slots), "a replica owns slots"
         if not is_reset:
             view.check_follows(self.view)
+        if view.me.shard_id != self.view.me.shard_id:
+            self.left_shard_at = self.now
         self.view = view
 
     @property

@@ -7,10 +7,11 @@ from dataclasses import replace
 import pytest
 
 from shardkv.cluster.admin.describe import shards_reply
-from shardkv.cluster.bus.messages import UNCONFIRMED, Ping, Receipt
+from shardkv.cluster.bus.messages import UNCONFIRMED, Ping, Receipt, SyncAck
 from shardkv.cluster.events import Received
 from shardkv.cluster.failover import comparison
 from shardkv.cluster.orders import BumpEpoch, Failover, ForgetNode, GiveSlots, Replicate
+from shardkv.cluster.quorum.durability import guarding_set
 from shardkv.cluster.topology import nodesconf
 from shardkv.cluster.topology.nodes import Leader
 from shardkv.resp.replies import OK
@@ -60,6 +61,11 @@ def move(world, slot, source, target):
 
 def follows(world, name, primary):
     world.until(lambda: world.view(name).me.primary == world.id(primary), 20, f"{name} follows {primary}")
+
+
+def deliver(world, message, sender, receiver):
+    host = world.hosts[receiver]
+    world._handle(host, Received(-1000, message, world.hosts[sender].ip, host.ip))
 
 
 def test_no_config_epoch_deposes_a_successor(world):
@@ -380,6 +386,18 @@ def test_no_header_carries_a_position_into_another_shard(seed):
     assert (header.offset, header.position.offset) == (0, 0)
     world.wait(0.01)
     former = replace(former, position=former.position._replace(term=1000))
-    world._handle(world.hosts["n0"], Received(-1000, Receipt(former), world.hosts["n4"].ip, world.hosts["n0"].ip))
+    deliver(world, Receipt(former), "n4", "n0")
     core = world.machine("n0")._core
     assert not comparison._has_more(core, core.peers[world.id("n4")])
+
+
+def test_a_late_answer_carries_no_in_sync_set_into_another_shard(seed):
+    world = cluster_with_empty_shard(seed)
+    assert world.order("n4", Failover()) == OK
+    served_by(world, SECOND, "n4")
+    world.wait(1)
+    core, voter = world.machine("n1")._core, world.machine("n2")._core
+    answer = SyncAck(voter.header, 0, 0, core.now, False, voter.data.copy_id, guarding_set(core))
+    assert world.order("n1", Replicate(world.id("n0"), empty=True)) == OK
+    deliver(world, answer, "n2", "n1")
+    assert guarding_set(core).leader == world.id("n0")

@@ -108,6 +108,8 @@ def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
     """Handle the reply to a ``SyncRequest``."""
     lead = core.leadership
     sender.knows_standby, sender.copy_id = ack.knows_standby, ack.copy_id
+    if ack.sent <= core.left_shard_at:
+        return
     if ack.known is not None:
         learn(core, core.view.me.shard_id, ack.known)
     elif ack.agreed and core.needs_lease and ack.term == (lead.term or lead.claim):

@@ -9,7 +9,8 @@ leader of its sender's shard, a pong corrects a header that is out of date, and 
    (``confirmation.py``). A node that knows a primary's successor ignores that primary's claims, and gives it no lease.
 3. All other nodes of a shard replicate its leader, wherever their former slots are now. They leave the shard only
    after its last leader, who does so when the shard has no slots.
-4. The offset of a copy counts only in the shard whose data it has (``Core.record_progress``).
+4. The offset of a copy counts only in the shard whose data it has (``Core.record_progress``). Nor does a node take
+   an in-sync set along into another shard (``Core.left_shard_at``).
 5. A node deletes a slot's keys, or gets a full sync, only on the word of a confirmed leader (``confirmation.py``).
 
 ``tests/model/handover.pml`` states the first two rules for a model checker.

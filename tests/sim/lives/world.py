@@ -69,6 +69,7 @@ class LivingWorld(MigratingWorld):
         self.on_milestone = lambda name: None  #: called when a node's slots or role have changed
         self.no_stream_until = defaultdict(float)  #: by node, until when it can neither replicate nor be replicated
         self._shard_of_key = {}
+        self._shard_of_ballot = {}
         self._elected_at = {}  #: when each shard last had an election, and the winner
         self._served = defaultdict(lambda: (0, 0.0))
         self._report_at, self._values = defaultdict(float), count(1)
@@ -227,9 +228,11 @@ class LivingWorld(MigratingWorld):
     def _handle(self, host, event):
         if type(event) is Received and needs_current_offset(event.message):
             self._report_progress(host)
-        before, state = host.machine.view.me, self.stores[host.name].state
+        before, records, state = host.machine.view.me, host.machine.view.in_sync, self.stores[host.name].state
         super()._handle(host, event)
         me = host.machine.view.me
+        if host.machine.view.in_sync is not records:
+            self._check_records(host)
         if me.is_primary and before.is_replica:
             if state is not None and state.shard != me.shard_id:
                 raise Violation(f"{host.name} is elected with the data of another shard")
@@ -243,6 +246,12 @@ class LivingWorld(MigratingWorld):
             self.on_milestone(host.name)
         if me.slots or before.slots:
             self._check_single_server(host)
+
+    def _check_records(self, host):
+        """An in-sync set that is recorded for the wrong shard does harm only much later, if at all."""
+        for shard, noted in host.machine.view.in_sync.items():
+            if noted.copies and self._shard_of_ballot.setdefault(noted.since[:2], shard) != shard:
+                raise Violation(f"{host.name} has recorded an in-sync set for the wrong shard")
 
     def _was_empty(self, name, primary):
         """Whether a primary's shard had no slots. A replaced primary cannot tell, so the slots' last servers do."""
