@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from itertools import count, product
 
-KINDS = ("crash", "crash", "crash", "freeze", "cut", "cut", "mute", "deaf", "fray", "slow disk", "no stream", "starve")
+NODE_FAULTS = ("crash", "crash", "crash", "freeze", "slow disk", "starve")
+NETWORK_FAULTS = ("cut", "cut", "mute", "deaf", "fray", "no stream", "lag", "lag")
 
 
 class Faults:
@@ -23,7 +24,7 @@ class Faults:
         host = [name for name in names if self.places[name] == self.places[first]]
         victims = dice.choice([host, host, [first], [first], sorted({first, *dice.sample(names, 2)})])
         timeouts = dice.choice([0.02, 0.3, 1, 1, 2, 2, 4, 8]) * dice.uniform(1, 1.5)
-        self._begin(dice.choice(KINDS), victims, timeouts * self.world.shape.node_timeout)
+        self._begin(dice.choice(NODE_FAULTS + NETWORK_FAULTS), victims, timeouts * self.world.shape.node_timeout)
 
     def ambush(self):
         """Strike just as a node takes slots, gives them away, or changes its role."""
@@ -58,6 +59,8 @@ class Faults:
                 world.freeze(name, seconds)
             elif kind == "no stream":
                 world.no_stream_until[name] = world.now + seconds
+            elif kind == "lag":
+                world.lags_until[name] = world.now + seconds
             elif kind == "slow disk":
                 world.hosts[name].disk_seconds = min(seconds / 4, 1.5)
                 world.after(seconds, setattr, world.hosts[name], "disk_seconds", 0.004)
@@ -84,6 +87,7 @@ class Faults:
         self.world.wait(0.2)
         self.world.note("heal")
         self.world.no_stream_until.clear()
+        self.world.lags_until.clear()
         self._cuts.clear()
         self._reconnect(None)
         for name, number in list(self._crashed.items()):

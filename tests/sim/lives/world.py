@@ -68,6 +68,7 @@ class LivingWorld(MigratingWorld):
         self.dissolved = set()  #: the shards whose last primary has left them, because it had no slots
         self.on_milestone = lambda name: None  #: called when a node's slots or role have changed
         self.no_stream_until = defaultdict(float)  #: by node, until when it can neither replicate nor be replicated
+        self.lags_until = defaultdict(float)  #: by node, until when its links lose packets, which TCP sends again
         self._shard_of_key = {}
         self._shard_of_ballot = {}
         self._elected_at = {}  #: when each shard last had an election, and the winner
@@ -201,6 +202,11 @@ class LivingWorld(MigratingWorld):
         if primary is not None and self.now < max(self.no_stream_until[host.name], self.no_stream_until[primary.name]):
             primary = None
         super()._replicate(host, primary)
+
+    def _carry(self, link, host, end, message, earliest):
+        if self.now < max(self.lags_until[link.dialler], self.lags_until[link.acceptor]) and self.rng.random() < 0.2:
+            earliest += self.rng.choice([0.1, 0.1, 0.5, 2]) * self.rng.random() * self.shape.node_timeout
+        super()._carry(link, host, end, message, earliest)
 
     def _count_keys(self, host):
         view = host.machine.view
