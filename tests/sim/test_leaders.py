@@ -401,3 +401,13 @@ def test_a_late_answer_carries_no_in_sync_set_into_another_shard(seed):
     assert world.order("n1", Replicate(world.id("n0"), empty=True)) == OK
     deliver(world, answer, "n2", "n1")
     assert guarding_set(core).leader == world.id("n0")
+
+
+def test_a_restarted_primary_serves_nothing_while_its_first_routes_wait_for_the_disk(seed):
+    world = MigratingWorld(3, seed, node_timeout=NODE_TIMEOUT)
+    world.form_shards(1, 2)
+    write(world, SLOT, 1)
+    world.crash("n0")
+    world.hosts["n0"].disk_seconds = 1
+    world.restart("n0")
+    assert not world.serving(SLOT)

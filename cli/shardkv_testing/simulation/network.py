@@ -135,7 +135,7 @@ class Cluster:
         host.machine = ClusterMachine(host.disk, host.settings, machine_rng, self.now + host.skew)
         later = partial(self._later, host, host.lives)
         host.effects = EffectOrder(NodesFile(host, self.rng, later, partial(self._on_written, host)))
-        host.unwritten = None
+        host.unwritten = host.routed = None
         host.tick_at = float("inf")
         host.copy_of = None
         if host.disk.me.is_primary:
