@@ -241,6 +241,24 @@ def test_a_script_that_does_not_end_leaves_other_keys_alone_and_can_be_killed(
     assert locked_out.reply() == b"1"
 
 
+def test_a_node_outlives_a_client_that_leaves_just_before_the_owner_of_its_locked_key_is_lost() -> None:
+    options = {"single_endpoint": True, "busy_reply_threshold": 50, "cluster_node_timeout": 15_000}
+    with Cluster(shards=3, replicas=0, **options) as cluster, ExitStack() as stack:
+        first, proxy, owner = cluster.nodes
+        looping, leaving, other = (stack.enter_context(Client(each.host, each.port)) for each in (first, proxy, proxy))
+        number, owner_id = leaving("CLIENT", "ID"), owner.request("CLUSTER", "MYID")
+        looping.send("EVAL", "redis.call('set', KEYS[2], 1) while true do end", 2, B, A)
+        wait_for(lambda: fact(cluster, 2, "cross_shard_locked_keys"))
+        leaving.send("GET", A)
+        wait_for(lambda: fact(cluster, 2, "blocked_clients"))
+        leaving.close()
+        other.must("CLUSTER", "FORGET", owner_id)
+        wait_for(lambda: not other("CLIENT", "LIST", "ID", number))
+        other.send("SHUTDOWN", "NOSAVE")
+        wait_for(lambda: "ready to exit" in proxy.log)
+        assert "Traceback" not in proxy.log
+
+
 def test_a_script_that_keeps_to_its_key_can_be_killed_through_any_node(connect: Connect) -> None:
     looping, other = connect(0), connect(4)
     other.must("SELECT", 7)

@@ -19,6 +19,7 @@ import trio
 
 from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Verdict, is_refusal, judge, node_named
 
+from ...process.faults import Faults
 from .links import Delivery, Link, LinkProtocol
 from .pool import Pool
 
@@ -351,6 +352,7 @@ class RequestForwarder:
         """Retry waiting requests until cancelled."""
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self.pool.run)
+            Faults(self._log).start(nursery, "Checking the proxy's connections", self.pool.maintain)
             while True:
                 if not self._later:
                     self._wake = trio.Event()

@@ -75,9 +75,8 @@ class Pool:
             link.close()
 
     async def run(self) -> None:
-        """Open new connections and close unneeded ones, until cancelled."""
+        """Open new connections until cancelled."""
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(repeat, LOOK_SECONDS, self._maintain)
             while True:
                 if not self._fresh:
                     self._wake = trio.Event()
@@ -85,6 +84,10 @@ class Pool:
                 fresh, self._fresh = self._fresh, []
                 for link in fresh:
                     nursery.start_soon(self._open, link)
+
+    async def maintain(self) -> None:
+        """Close unneeded connections until cancelled."""
+        await repeat(LOOK_SECONDS, self._maintain)
 
     def _new(self, node: Node, protocol: LinkProtocol, *, shared: bool) -> Link:
         link = Link(node, protocol, self._reactor, shared=shared)
@@ -105,8 +108,8 @@ class Pool:
             self._close_unneeded(self._shared, stay=False)
             for session, links in list(self._private.items()):
                 self._close_unneeded(links, stay=session in self._watching)
-                if not links:
-                    del self._private[session]
+            # Closing a connection can disconnect its client, which is then gone from this table already.
+            self._private = {session: links for session, links in self._private.items() if links}
             self._reactor.flush_woken()
 
     def _close_unneeded(self, links: dict[_Key, Link], *, stay: bool) -> None:
