@@ -28,7 +28,7 @@ if TYPE_CHECKING:
         simulate,
     )
 
-__version__ = "0.9.0"
+__version__ = "0.10.0"
 __all__ = [
     "AsyncConnection",
     "AsyncRedis",

@@ -31,6 +31,7 @@ SIXTH_COMMIT = "9e05262bf8a7e89cb71c682754405016a6d25527"
 SEVENTH_COMMIT = "02b1e65ede5e2f2ac9d62e4f09bf6e239a257b58"
 EIGHTH_COMMIT = "335af40e102746121b8b8985383fc061e3173943"
 NINTH_COMMIT = "d6edd2ce69ac44243146014572459675e38b0568"
+TENTH_COMMIT = "2290bfbaf9368dcbc8e036ce0d52fd61897e076a"
 
 
 @cache
@@ -120,6 +121,13 @@ class NinthReleasedNode(ReleasedNode):
 
     commit = NINTH_COMMIT
     version = "0.8.0"
+
+
+class TenthReleasedNode(ReleasedNode):
+    """A node of the tenth release, the first that records the leader of each shard; also not compiled."""
+
+    commit = TENTH_COMMIT
+    version = "0.9.0"
 
 
 #: The releases without those modules; the second runs only in ``make wire-long``.
