@@ -53,6 +53,7 @@ from .process.pinned_files import pin_installation
 from .process.process_title import ProcessTitle
 from .process.service_jobs import ServiceJobs
 from .process.supervision import Supervisor
+from .process.tasks import report_to, start_task
 from .process.timers import (
     adapt_databases,
     compact_memory,
@@ -394,16 +395,16 @@ class Node:
         return 0 if self.fault is None else 1
 
     async def _run_tasks(self, signals: AsyncIterator[int]) -> None:
-        """A fault ends the node unless the task is a ``side_task``."""
+        report_to(self._faults)
         async with trio.open_nursery() as nursery:
-            side_task = partial(self._faults.start, nursery)
+            side_task = partial(start_task, nursery)
             self.replication.sender.nursery = nursery  # a replica may ask as soon as clients are served
             if self.cluster is not None:
-                await nursery.start(self.cluster.run)
-            nursery.start_soon(self.reactor.run)
-            nursery.start_soon(self.metrics.run)
-            nursery.start_soon(self.world.migrating.run)
-            nursery.start_soon(self.world.children.run)
+                self.cluster.start(nursery)
+            start_task(nursery, "Serving clients", self.reactor.run, vital=True)
+            self.metrics.start(nursery)
+            self.world.migrating.start(nursery)
+            start_task(nursery, "Watching children", self.world.children.run, vital=True)
             side_task("Preparing for a lack of memory", OutOfMemoryExit(self.log).run)
             side_task("The watchdog", self.watchdog.run)
             side_task("Reloading certificates", self.world.tls.watch_files)
@@ -411,10 +412,11 @@ class Node:
             side_task("Measuring memory", watch_memory, self.engine, self.reactor)
             side_task("Sampling rates", sample, self.engine)
             side_task("Handling a signal", self._handle_signals, signals)
-            nursery.start_soon(self._load_and_start, nursery)
+            start_task(nursery, "Loading", self._load_and_start, nursery, vital=True)
             await self.world.stopping.wait()
             if self.cluster is not None:
                 self.cluster.send_published()
+                self.cluster.endpoint.close_relayed()
             nursery.cancel_scope.cancel()
 
     async def _load_and_start(self, nursery: trio.Nursery) -> None:
@@ -436,9 +438,9 @@ class Node:
         self.replication.restore()
         if self.cluster is not None:
             self.cluster.claim_free_slots()
-        nursery.start_soon(self.replication.run)
-        nursery.start_soon(self.append_only.run)
-        side_task = partial(self._faults.start, nursery)
+        start_task(nursery, "Replication", self.replication.run, vital=True)
+        start_task(nursery, "The AOF", self.append_only.run, vital=True)
+        side_task = partial(start_task, nursery)
         side_task("Expiring keys", expire_keys, self.engine, self.reactor)
         side_task("Freeing values", free_values, self.engine)
         side_task("Packing values", pack_values, self.engine)
@@ -482,6 +484,7 @@ class Node:
 
     def _clean_up(self) -> None:
         self.supervisor.stopping()
+        self.metrics.close()
         self.engine.replication.flush()
         self.reactor.close_all()
         self.append_only.close()

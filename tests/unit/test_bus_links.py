@@ -58,7 +58,7 @@ class Peer:
         listening = listen_tcp([HOST], self.port, 511)
         self.port = listening[0].getsockname()[1]
         async with trio.open_nursery() as nursery:
-            await nursery.start(self.bus.run)
+            self.bus.start(nursery)
             nursery.start_soon(accept_for, self.bus, listening[0])
             yield self
             nursery.cancel_scope.cancel()
@@ -611,7 +611,7 @@ def test_three_real_machines_meet_over_real_links_and_agree_on_the_slots(secret:
         members = [Member(number) for number in (1, 2, 3)]
         async with trio.open_nursery() as nursery:
             for member in members:
-                await nursery.start(member.bus.run)
+                member.bus.start(nursery)
                 nursery.start_soon(accept_for, member.bus, member.listening[0])
                 nursery.start_soon(member.driver.run)
             for i, member in enumerate(members):
@@ -641,7 +641,7 @@ def test_tls_handshakes_begin_in_turn_and_a_silent_peer_holds_up_none() -> None:
     async def main() -> None:
         bus = Bus(deliver=print, log=print, clock=time, secret=b"", tls=lambda: SimpleNamespace(admit=never_ends))
         async with trio.open_nursery() as nursery:
-            await nursery.start(bus.run)
+            bus.start(nursery)
             for sock in sockets:
                 bus.take(sock)
             with trio.fail_after(4):

@@ -11,6 +11,7 @@ from shardkv_node.metrics import metrics
 from shardkv_node.metrics.server import MetricsServer
 from shardkv_node.process.faults import Faults
 from shardkv_node.process.periodic import repeat
+from shardkv_node.process.tasks import report_to, start_task, vital_section
 from trio.testing import MockClock
 
 from tests.support.engine_client import EngineClient
@@ -27,13 +28,41 @@ def test_a_side_task_starts_again_and_a_repeated_fault_is_logged_once() -> None:
             sys.exit(1)
 
     async def run() -> None:
+        report_to(Faults(lambda level, text: lines.append(text)))
         with trio.move_on_after(10):
-            await Faults(lambda level, text: lines.append(text)).keep_running("The job", repeat, 1, job)
+            async with trio.open_nursery() as nursery:
+                start_task(nursery, "The job", repeat, 1, job)
 
     trio.run(run, clock=MockClock(autojump_threshold=0))
     assert len(calls) > 5
     assert lines.count("The job failed:") == 2
     assert {"KeyError: 'a mistake'", "SystemExit: 1"} <= set(lines)
+
+
+async def fail():
+    raise KeyError("a mistake")
+
+
+async def fail_in_a_vital_section():
+    with vital_section():
+        await fail()
+
+
+async def fail_in_a_vital_child():
+    async with trio.open_nursery() as nursery:
+        start_task(nursery, "The child", fail, vital=True)
+
+
+@pytest.mark.parametrize("task", [fail_in_a_vital_section, fail_in_a_vital_child])
+def test_a_side_task_does_not_contain_a_fault_of_vital_code(task) -> None:
+    async def run() -> None:
+        report_to(Faults(print))
+        async with trio.open_nursery() as nursery:
+            start_task(nursery, "The job", task, afterwards=print)
+
+    with pytest.raises(ExceptionGroup) as raised:
+        trio.run(run)
+    assert raised.group_contains(KeyError)
 
 
 def test_a_failed_scrape_gets_an_error_and_the_next_one_works(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -49,13 +78,14 @@ def test_a_failed_scrape_gets_an_error_and_the_next_one_works(monkeypatch: pytes
         port = listener.getsockname()[1]
         server.listen([listener])
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(server.run)
+            server.start(nursery)
             with monkeypatch.context() as patch:
                 patch.setattr(metrics, "number", None)
                 assert b"redis_exporter_last_scrape_error 1" in await scrape(port)
                 patch.setattr(metrics, "steps", None)
                 assert (await scrape(port)).startswith(b"HTTP/1.1 500 ")
             assert (await scrape(port)).startswith(b"HTTP/1.1 200 ")
+            server.close()
             nursery.cancel_scope.cancel()
 
     trio.run(run)

@@ -43,11 +43,12 @@ def test_protected_mode_rejects_remote_peers() -> None:
         server.listen([door])
         port = door.getsockname()[1]
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(server.run)
+            server.start(nursery)
             stream = await trio.open_tcp_stream("127.0.0.1", port)
             async with stream:
                 await stream.send_all(b"GET /metrics HTTP/1.0\r\n\r\n")
                 answers.append(b"".join([piece async for piece in stream]))
+            server.close()
             nursery.cancel_scope.cancel()
 
     for denied in (True, False):

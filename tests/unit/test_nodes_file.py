@@ -66,7 +66,7 @@ def scenario(path: Path, story: Callable[[NodesFile, list[int]], Any]) -> NodesF
     async def main() -> None:
         with trio.fail_after(20):
             async with trio.open_nursery() as nursery:
-                await nursery.start(file.run)
+                file.start(nursery)
                 nursery.start_soon(reactor.run)
                 await story(file, told)
                 nursery.cancel_scope.cancel()

@@ -247,6 +247,7 @@ def keepalive(sock: socket.SocketType | SocketType, seconds: int) -> None:
     """Probe a silent peer after ``seconds``, then three times at a third of that (0: never)."""
     if not seconds:
         return
+    seconds = min(seconds, 32767)  # Linux refuses more.
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     sock.setsockopt(socket.IPPROTO_TCP, TCP_KEEPIDLE, seconds)
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, max(1, seconds // 3))

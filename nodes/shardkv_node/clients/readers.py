@@ -15,6 +15,7 @@ import trio
 from trio.lowlevel import RunVar, Task
 
 from ..process.periodic import Job, call_jobs_early
+from ..process.tasks import start_task
 from .poller import READ, make_poller
 
 
@@ -24,7 +25,7 @@ class _Readers:
     def __init__(self) -> None:
         self._poller = make_poller()
         self._waiting: dict[int, tuple[Task, Job]] = {}
-        trio.lowlevel.spawn_system_task(self._run)
+        start_task(None, "Calling readers", self._run, vital=True)
 
     async def _run(self) -> None:
         with closing(self._poller):

@@ -11,6 +11,7 @@ import os
 import select
 import signal
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import trio
@@ -18,6 +19,7 @@ import trio
 from ..disk.durable_files import close
 from ..disk.saving_child import close_all_but, exit_code, fork, reset_signals, send_signal
 from ..process.logs import exit_process
+from ..process.tasks import start_task
 
 if TYPE_CHECKING:
     from shardkv.scripting.debugger import Conversation
@@ -81,7 +83,7 @@ def debug_in_a_fork(line: Line, work: Callable[[Conversation], bytes], log: Call
         _be_child(line, work, write_end, log)
     close(write_end)
     log("notice", f"Redis forked for debugging eval: {pid}")
-    trio.lowlevel.spawn_system_task(_reap, pid, read_end)
+    start_task(None, "Waiting for a debugger", _wait_for_child, pid, read_end, afterwards=partial(_reap, pid, read_end))
 
 
 def _be_child(
@@ -99,13 +101,16 @@ def _be_child(
         exit_process(0)
 
 
-async def _reap(pid: int, read_end: int) -> None:
-    """Reap the child, killing it if the node stops first."""
+async def _wait_for_child(pid: int, read_end: int) -> None:
     try:
         await trio.lowlevel.wait_readable(read_end)
-    except BaseException:
-        send_signal(pid, signal.SIGKILL)
+    except trio.Cancelled:  # The node stops.
+        _reap(pid, read_end)
         raise
-    finally:
-        close(read_end)
-        exit_code(pid)  # its pipe is closed, or it was killed: this does not wait
+
+
+def _reap(pid: int, read_end: int) -> None:
+    """Reap the child. If it still runs it is killed, so this does not wait."""
+    send_signal(pid, signal.SIGKILL)
+    close(read_end)
+    exit_code(pid)

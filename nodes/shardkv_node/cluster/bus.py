@@ -35,7 +35,7 @@ from shardkv.cluster.timing import SLOW_ANSWER
 from ..clients.polled import Polled, receive, send_all
 from ..clients.readers import read_until
 from ..clients.tls import Tls
-from ..process.faults import start_unless_stopping
+from ..process.tasks import start_task
 from .bus_links import LONG_BACKLOG, SENDBUF_CEILING, SOCKET_BUFFER, BusLimits, BusStatistics, Link, by_peer
 from .dialling import dial, unwrapped
 
@@ -97,11 +97,9 @@ class Bus:
         self._bytes_sent = self._bytes_received = 0
         self._refused = self._garbage = self.sendbuf_exceeded = self._skipped = self._oversized = 0
 
-    async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
-        """Serve until cancelled; reports started once it can connect and ``take``."""
-        async with trio.open_nursery() as self._nursery:
-            task_status.started()
-            await trio.sleep_forever()
+    def start(self, nursery: trio.Nursery) -> None:
+        """Call this before ``connect`` and ``take``."""
+        self._nursery = nursery
 
     # ---------------------------------------------------------------- effects
 
@@ -110,7 +108,15 @@ class Bus:
         assert self._nursery is not None, "the bus is not running"
         link = Link(order.link, order.node, self._clock())
         self._links[order.link] = link
-        start_unless_stopping(self._nursery, self._dial, link, order.ip, order.port)
+        start_task(
+            self._nursery,
+            "An outbound bus link",
+            self._dial,
+            link,
+            order.ip,
+            order.port,
+            afterwards=partial(self._ended, link),
+        )
 
     def disconnect(self, number: LinkId) -> None:
         """Close a link or cancel its connect, and drop its queue. Does nothing if it is already closed."""
@@ -184,7 +190,14 @@ class Bus:
             if sent < len(data):
                 link.queue.appendleft(data[sent:])
         self._writing.add(link)
-        link.nursery.start_soon(self._write, link, link.sock)
+        start_task(
+            link.nursery,
+            "Writing to a bus link",
+            self._write,
+            link,
+            link.sock,
+            afterwards=partial(self._end_writing, link),
+        )
 
     def use_secrets(self, secret: bytes, accepted: bytes) -> None:
         """Prove ``secret`` on new links, and accept either. Links that rest on another secret are closed."""
@@ -241,7 +254,6 @@ class Bus:
                         link.ready = True
                         self._deliver(LinkUp(link.number, link.credential))
                         await self._serve(link, sock, early)
-        self._ended(link)
 
     async def _connected(self, link: Link, ip: str, port: int) -> Polled | None:
         """A connection, or None. ``ip`` is a host name if the peer announces one."""
@@ -272,24 +284,26 @@ class Bus:
     def take(self, sock: socket) -> None:
         """Serve a connection that has been accepted on the bus port."""
         assert self._nursery is not None, "the bus is not running"
-        start_unless_stopping(self._nursery, self._serve_inbound, sock)
-
-    async def _serve_inbound(self, accepted: socket) -> None:
         link = Link(0, "", self._clock())
+        end = partial(self._end_inbound, link, sock)
+        start_task(self._nursery, "An inbound bus link", self._serve_inbound, link, sock, afterwards=end)
+
+    async def _serve_inbound(self, link: Link, accepted: socket) -> None:
         self._make_room()
         self._strangers[link] = None
-        try:
-            with link.scope, accepted:
-                deadline = trio.current_time() + self.limits.setup_timeout
-                if (sock := await self._secured(accepted, deadline)) is not None:
-                    with closing(sock):
-                        early = await self._set_up(link, sock, Role.ACCEPTOR, deadline)
-                        if early is not None and self._admit(link):
-                            await self._serve(link, sock, early)
-        finally:
-            self._strangers.pop(link, None)
-            self._inbound -= link.ready
+        with link.scope, accepted:
+            deadline = trio.current_time() + self.limits.setup_timeout
+            if (sock := await self._secured(accepted, deadline)) is not None:
+                with closing(sock):
+                    early = await self._set_up(link, sock, Role.ACCEPTOR, deadline)
+                    if early is not None and self._admit(link):
+                        await self._serve(link, sock, early)
+
+    def _end_inbound(self, link: Link, accepted: socket) -> None:
+        accepted.close()
+        self._strangers.pop(link, None)
         if link.ready:
+            self._inbound -= 1
             self._ended(link)
 
     async def _secured(self, sock: socket, deadline: float) -> Polled | None:
@@ -419,12 +433,16 @@ class Bus:
             try:
                 await send_all(sock, data)
             except OSError:
-                link.scope.cancel()
                 return
             link.queued, link.moved_at = link.queued - len(data), self._clock()
             self._bytes_sent += len(data)
             await trio.lowlevel.checkpoint()
-        self._writing.discard(link)
+
+    def _end_writing(self, link: Link) -> None:
+        if link.queued:  # The writing has failed, perhaps in the middle of a frame.
+            link.scope.cancel()
+        else:
+            self._writing.discard(link)
 
     def _warn(self, level: Level, ip: str, why: str) -> None:
         """Log a warning about a peer, rate-limited because a misconfigured peer keeps reconnecting."""

@@ -51,6 +51,7 @@ from ..disk.shared_config_file import shared_path
 from ..endpoint.port import EndpointPort
 from ..process import clock
 from ..process.periodic import is_slowed, repeat, still_idle
+from ..process.tasks import start_task
 from .bus import Bus
 from .bus_links import BusLimits
 from .config_sync import ConfigSync
@@ -276,26 +277,24 @@ class ClusterNode:
             if isinstance(reply, ReplyError):
                 self._log("warning", f"{order!r:.200} was refused: {reply.text}")
 
-    async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
-        """Serve the bus and the machine's deadlines until cancelled."""
-        async with trio.open_nursery() as nursery:
-            await nursery.start(self._file.run)
-            await nursery.start(self.shared.run)
-            await nursery.start(self.bus.run)
-            self.driver.submit(self._progress())
-            await nursery.start(self.endpoint.run, self._listening, self.bus.take, self._take_hint)
-            nursery.start_soon(self.driver.run)
-            nursery.start_soon(repeat, PROGRESS_SECONDS, self._report_progress)
-            nursery.start_soon(self._report_progress_often)
-            nursery.start_soon(self._published.run)
-            nursery.start_soon(self._publishers.run)
-            nursery.start_soon(self._jobs.run)
-            nursery.start_soon(self._imports.run)
-            nursery.start_soon(self.hidden.run)
-            nursery.start_soon(self._forwarder.run)
-            nursery.start_soon(self._names.run)
-            nursery.start_soon(self._definitions.run)
-            task_status.started()
+    def start(self, nursery: trio.Nursery) -> None:
+        """Begin to serve the bus and the machine's deadlines."""
+        self._imports.nursery = nursery
+        self._file.start(nursery)
+        self.shared.start(nursery)
+        self.bus.start(nursery)
+        self._forwarder.start(nursery)
+        self.driver.submit(self._progress())
+        self.endpoint.start(nursery, self._listening, self.bus.take, self._take_hint)
+        start_task(nursery, "The cluster's timers", self.driver.run, vital=True)
+        start_task(nursery, "Reporting progress", repeat, PROGRESS_SECONDS, self._report_progress, vital=True)
+        start_task(nursery, "Reporting progress", self._report_progress_often, vital=True)
+        start_task(nursery, "Migrating slots", self._jobs.run, vital=True)
+        start_task(nursery, "Deleting slots", self.hidden.run, vital=True)
+        start_task(nursery, "Sending published messages", self._published.run)
+        start_task(nursery, "Releasing publishers", self._publishers.run)
+        start_task(nursery, "Looking up seeds", self._names.run)
+        start_task(nursery, "Fetching definitions", self._definitions.run)
 
     def _report_progress(self) -> None:
         """Report ``Progress`` to the machine periodically."""

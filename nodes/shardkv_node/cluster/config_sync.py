@@ -9,6 +9,7 @@ A node announces the digest of what it has *stored*, so the others repeat what i
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -21,7 +22,7 @@ from shardkv.config.quoting import to_text
 from shardkv.resp.request_bytes import pack_request
 
 from ..disk.shared_config_file import write_shared
-from ..process.faults import start_unless_stopping
+from ..process.tasks import start_task
 from .peer_replies import read_reply
 
 if TYPE_CHECKING:
@@ -60,13 +61,11 @@ class ConfigSync:
         self._serving: set[NodeId] = set()
         self._faults: dict[NodeId, str] = {}  #: the last that was logged about each node, this one included
 
-    async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
-        """Serve until cancelled."""
+    def start(self, nursery: trio.Nursery) -> None:
+        """Begin to serve."""
         if self.config.entries:
             self._write()  # the file may not name this node yet
-        async with trio.open_nursery() as self._nursery:
-            task_status.started()
-            await trio.sleep_forever()
+        self._nursery = nursery
 
     @property
     def needs_user(self) -> bool:
@@ -96,7 +95,10 @@ class ConfigSync:
         """See the port."""
         nodes = [node for node in self._others() if not node.flags & FAILING and self.machine.shares_config(node.id)]
         if nodes:
-            start_unless_stopping(self._nursery, self._spread, nodes, done)
+            sent = dict(self.config.entries)
+            replies: dict[NodeId, object] = {}
+            finish = partial(self._finish_spreading, sent, replies, done)
+            start_task(self._nursery, "Spreading options", self._spread, nodes, pack(sent), replies, afterwards=finish)
             self._reactor.yield_soon()
         else:
             self._drop_deletions(dict(self.config.entries), {})
@@ -114,7 +116,8 @@ class ConfigSync:
         node = self.machine.view.nodes.get(node_id)
         if self.config.entries and node is not None and node.ip and node_id not in self._serving:
             self._serving.add(node_id)
-            start_unless_stopping(self._nursery, self._catch_up, node)
+            finish = partial(self._serving.discard, node_id)
+            start_task(self._nursery, "Repeating options", self._catch_up, node, afterwards=finish)
 
     def _others(self) -> list[Node]:
         view = self.machine.view
@@ -124,15 +127,13 @@ class ConfigSync:
         self.store()
         await self._send(node, pack(self.config.entries), {})
         await trio.sleep(_PAUSE_SECONDS)
-        self._serving.discard(node.id)
 
-    async def _spread(self, nodes: list[Node], done: Callable[[bool], None]) -> None:
-        sent = dict(self.config.entries)
-        replies: dict[NodeId, object] = {}
-        packed = pack(sent)
+    async def _spread(self, nodes: list[Node], packed: bytes, replies: dict[NodeId, object]) -> None:
         async with trio.open_nursery() as nursery:
-            for node in nodes:
-                nursery.start_soon(self._send, node, packed, replies)
+            for node in nodes:  # A node that misses them gets them through ``differs``.
+                start_task(nursery, "Sending options", self._send, node, packed, replies, afterwards=lambda: None)
+
+    def _finish_spreading(self, sent: Entries, replies: dict[NodeId, object], done: Callable[[bool], None]) -> None:
         done(bool(replies))
         self._reactor.flush_woken()
         self._drop_deletions(sent, replies)

@@ -25,6 +25,7 @@ from shardkv.state.session import Session
 from shardkv.state.sharding.definitions import adopt, definitions_of, entries_of
 from shardkv.values.corruption import Malformed
 
+from ..process.tasks import contained, vital_section
 from .proxy.forwarder import RequestForwarder
 
 #: How many shards are asked, so that the restart of a large cluster does not connect all nodes with each other.
@@ -89,10 +90,15 @@ class DefinitionSync:
         while True:
             await self._wanted.wait()
             self._wanted, pause = trio.Event(), _FIRST_RETRY_SECONDS
-            while not self._wanted.is_set() and not await self._catch_up():
+            while not self._wanted.is_set() and not await self._try_to_catch_up():
                 with trio.move_on_after(pause):
                     await self._wanted.wait()
                 pause = min(2 * pause, _LONGEST_RETRY_SECONDS)
+
+    async def _try_to_catch_up(self) -> bool:
+        with contained("Fetching definitions"):
+            return await self._catch_up()
+        return False
 
     async def _catch_up(self) -> bool:
         """Returns False if it has to be tried again."""
@@ -170,7 +176,8 @@ class DefinitionSync:
         if engine.readiness.busy is not None:
             return False
         database = engine.keys.databases.open(0)
-        error = engine.commands.apart(database, [b"_SETDEFINITIONS"], lambda: adopt(engine.context, wanted))
+        with vital_section():
+            error = engine.commands.apart(database, [b"_SETDEFINITIONS"], lambda: adopt(engine.context, wanted))
         if isinstance(error, ReplyError):
             engine.world.log("warning", f"This node lacks definitions of the cluster: {error.text}")
         else:

@@ -39,9 +39,11 @@ from shardkv.cluster.events import Event, LinkId, Ordered, Tick
 from shardkv.cluster.orders import AdminCommand
 from shardkv.cluster.topology.nodes import NodeId
 from shardkv.cluster.topology.view import ClusterView
+from shardkv.errors import FAULTS
 from shardkv.resp.replies import Reply
 
 from ..process.periodic import Alarm
+from ..process.tasks import mark_fatal
 
 SHORTEST_SLEEP = 0.001  # s: a machine whose deadline is always past must not starve the clients
 _URGENT = 0.05  # A tick that is due within this many seconds comes on time.
@@ -175,6 +177,9 @@ class ClusterDriver:
                         self._perform(route)
                 if not self.persisted and (refusal := self._order.take_refusal(self._clock())) is not None:
                     self._perform(refusal)
+        except FAULTS as error:
+            mark_fatal(error)
+            raise
         finally:
             self._busy = False
         if self._sleeps_until and self._machine.deadline != self._sleeps_until:

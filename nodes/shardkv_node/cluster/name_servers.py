@@ -6,12 +6,13 @@ Nothing is cached: names are resolved precisely because addresses have changed.
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from socket import SOCK_STREAM, getaddrinfo
 from typing import Final
 
 import trio
 
-from ..process.faults import start_unless_stopping
+from ..process.tasks import start_task
 
 THREADS: Final = 16
 """Concurrent lookups. The system resolver times out after a few seconds."""
@@ -41,7 +42,9 @@ class NameServers:
         for host in hosts:
             if host not in self._asking and self._nursery is not None:
                 self._asking.add(host)
-                start_unless_stopping(self._nursery, self._ask, host)
+                start_task(
+                    self._nursery, "Looking up a name", self._ask, host, afterwards=partial(self._asking.discard, host)
+                )
 
     async def _ask(self, host: tuple[str, int]) -> None:
         name, port = host

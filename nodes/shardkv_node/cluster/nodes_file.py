@@ -25,6 +25,7 @@ from shardkv.cluster.topology.view import ClusterView
 
 from ..disk.durable_files import close, write_atomically
 from ..process.clock import stopwatch
+from ..process.tasks import start_task
 from .nodes_journal import NodesJournal
 
 if TYPE_CHECKING:
@@ -84,8 +85,8 @@ class NodesFile:
         return self._journal.recover(conf)
 
     def write(self, view: ClusterView, *, urgent: bool) -> int:
-        """Schedule a view to be written, without delay if ``urgent``, and return its number. Synchronous while ``run``
-        is not active."""
+        """Schedule a view to be written, without delay if ``urgent``, and return its number. Synchronous unless the
+        task of ``start`` runs."""
         self._asked, self._view = self._asked + 1, view
         if not self._running:
             self.settle()
@@ -100,7 +101,7 @@ class NodesFile:
         if self.written < self._asked and self._store(self._asked, self._view):
             self._note(self._asked)
 
-    async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
+    def start(self, nursery: trio.Nursery) -> None:
         """Write in the background until cancelled, leaving no partial write. If no thread can be started, each change
         is written synchronously."""
         read_end = write_end = -1
@@ -117,13 +118,14 @@ class NodesFile:
             reason = error.strerror if isinstance(error, OSError) else os.strerror(errno.EAGAIN)
             self._log("warning", f"{self._path} is written synchronously: {reason}")
             self.settle()
-            task_status.started()
             return
         self._reactor.add_reader(read_end, lambda: self._ended(read_end))
         self._running = True
         if self.written < self._asked:
             self._changed.set()  # earlier writes failed
-        task_status.started()
+        start_task(nursery, "Writing nodes.conf", self._run, thread, read_end, write_end, vital=True)
+
+    async def _run(self, thread: Thread, read_end: int, write_end: int) -> None:
         try:
             while True:
                 await self._changed.wait()

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from shardkv.cluster.timing import SHORTEST_PAUSE
 
 from ..process.periodic import Alarm
+from ..process.tasks import contained
 
 
 class WaitingPublishers:
@@ -34,5 +35,6 @@ class WaitingPublishers:
             return
         callbacks, self._callbacks = self._callbacks, []
         for callback in callbacks:
-            callback()
+            with contained("Releasing publishers"):
+                callback()
         self._flush()

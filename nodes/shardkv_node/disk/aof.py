@@ -25,6 +25,7 @@ from shardkv.state.replication.propagation import Sink
 from ..process import clock
 from ..process.logs import exit_process
 from ..process.periodic import repeat
+from ..process.tasks import start_task
 from .aof_files import AofFolder, preload_source
 from .aof_loading import AofLoader
 from .aof_rewrite import AofRewriter
@@ -285,8 +286,8 @@ class AppendOnly:
     async def run(self) -> None:
         """Run fsyncs and rewrites when they are due, until cancelled."""
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._rewriter.installer.run)
-            nursery.start_soon(self.backup.run)
+            start_task(nursery, "Installing a rewritten AOF", self._rewriter.installer.run, vital=True)
+            start_task(nursery, "BACKUP", self.backup.run)
             await repeat(LOOK_SECONDS, lambda: self._run_due(nursery))
 
     def _run_due(self, nursery: trio.Nursery) -> None:
@@ -295,7 +296,7 @@ class AppendOnly:
             self.writer.commit()
             self.writer.confirm_if_clean()
         if self.writer.needs_sync:
-            nursery.start_soon(self.writer.sync_in_background)
+            start_task(nursery, "Syncing the AOF", self.writer.sync_in_background, vital=True)
         self._rewriter.start_if_due(nursery)
 
     # ---- commands and shutdown

@@ -28,6 +28,7 @@ from shardkv.state.sharding import ledger
 from shardkv.state.sharding.revisions import replicated
 
 from ..process import clock
+from ..process.tasks import start_task
 from .aof_files import AofFolder
 from .aof_writer import AofWriter
 from .background import StepRunner, Steps
@@ -95,7 +96,7 @@ class AofRewriter:
                 )
             return
         self._is_preparing = True
-        nursery.start_soon(self._sync_and_start)
+        start_task(nursery, "Starting an AOF rewrite", self._sync_and_start, vital=True)
 
     def _is_wanted(self) -> bool:
         state = self._state

@@ -9,6 +9,7 @@ import errno
 import os
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -21,6 +22,7 @@ from shardkv.persist.aof.manifest import Manifest
 from shardkv.persist.aof.records import Recorder
 
 from ..process import clock
+from ..process.tasks import contained
 from .background import in_disk_thread
 from .durable_files import Disk, close, discard, write_all
 from .saving_child import Children, Outcome, Report
@@ -113,10 +115,10 @@ class Backup:
     async def run(self) -> None:
         """Serve until cancelled. The snapshot is taken here, so never inside a transaction."""
         while True:
-            await self._started.wait()
             self._started = trio.Event()
             while self.status.in_progress:
-                await self._advance()
+                with contained("BACKUP", partial(self.fail, "an internal error")):
+                    await self._advance()
                 await trio.sleep(_FLUSH_SECONDS)
             while self.status.state == "sealed":
                 if 0 < self._config.backup_sealed_ttl < clock.unix_ms() // 1000 - self.status.end_time:
@@ -125,6 +127,7 @@ class Backup:
                 with trio.move_on_after(_SEALED_SECONDS):
                     self._started = trio.Event()
                     await self._started.wait()
+            await self._started.wait()
 
     async def _advance(self) -> None:
         try:
@@ -137,7 +140,7 @@ class Backup:
                     await in_disk_thread(self._disk.sync, descriptor)
                 finally:
                     close(descriptor)
-        except OSError as error:
+        except (OSError, RuntimeError) as error:  # RuntimeError: no more threads
             self.fail(str(error))
 
     def _take_snapshot(self) -> None:

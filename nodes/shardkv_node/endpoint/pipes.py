@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import socket
 from contextlib import suppress
+from functools import partial
 from typing import Final, Protocol
 
 import trio
 
 from ..platforms import seconds_unanswered
-from ..process.faults import start_unless_stopping
+from ..process.tasks import start_task
 
 PIECE_BYTES: Final = 64 * 1024
 
@@ -47,13 +48,9 @@ class TaskPipes:
         """See Pipes."""
         pair = trio.CancelScope()
         self._pairs[pair] = front
-        start_unless_stopping(
-            self._nursery,
-            self._copy_both_ways,
-            pair,
-            trio.socket.socket(fileno=client),
-            trio.socket.socket(fileno=front),
-        )
+        ends = trio.socket.socket(fileno=client), trio.socket.socket(fileno=front)
+        close = partial(self._close, pair, *ends)
+        start_task(self._nursery, "Relaying a client", _copy_both_ways, pair, *ends, afterwards=close)
 
     def close_all(self) -> None:
         """See Pipes."""
@@ -66,27 +63,31 @@ class TaskPipes:
             if seconds_unanswered(front) >= patience:
                 pair.cancel()
 
-    async def _copy_both_ways(
-        self, pair: trio.CancelScope, client: trio.socket.SocketType, front: trio.socket.SocketType
-    ) -> None:
-        try:
-            with pair:
-                async with trio.open_nursery() as nursery:
-                    nursery.start_soon(_copy, client, front)
-                    await _copy(front, client)
-                    pair.cancel()
-        finally:
-            del self._pairs[pair]
-            for sock in (client, front):
-                with sock, suppress(OSError):
-                    sock.shutdown(socket.SHUT_RDWR)  # a forked child may have the descriptor too
+    def _close(self, pair: trio.CancelScope, *ends: trio.socket.SocketType) -> None:
+        del self._pairs[pair]
+        for sock in ends:
+            with sock, suppress(OSError):
+                sock.shutdown(socket.SHUT_RDWR)  # a forked child may have the descriptor too
+
+
+async def _copy_both_ways(
+    pair: trio.CancelScope, client: trio.socket.SocketType, front: trio.socket.SocketType
+) -> None:
+    with pair:
+        async with trio.open_nursery() as nursery:
+            start_task(nursery, "Relaying requests", _copy, client, front, afterwards=partial(_end_output, front))
+            await _copy(front, client)
+            pair.cancel()
 
 
 async def _copy(source: trio.socket.SocketType, target: trio.socket.SocketType) -> None:
-    """Copy to the end of input or to an error, and then tell the target that nothing more comes."""
+    """Copy to the end of input or to an error."""
     with suppress(OSError):
         while piece := memoryview(await source.recv(PIECE_BYTES)):
             while piece:
                 piece = piece[await target.send(piece) :]
+
+
+def _end_output(sock: trio.socket.SocketType) -> None:
     with suppress(OSError):
-        target.shutdown(socket.SHUT_WR)
+        sock.shutdown(socket.SHUT_WR)

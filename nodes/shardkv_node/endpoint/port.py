@@ -21,6 +21,7 @@ from shardkv.state.mode import Mode
 from ..clients.accepting import TOO_MANY, Arrival
 from ..clients.listeners import Listeners
 from ..process.periodic import repeat
+from ..process.tasks import start_task
 from .greetings import Greetings
 from .listening import Listening
 from .relays import Relays, refuse, speaks_tls
@@ -93,15 +94,14 @@ class EndpointPort:
             ("endpoint_waiting_clients", self._relays.waiting),
         ]
 
-    async def run(
+    def start(
         self,
+        nursery: trio.Nursery,
         bus_port: Sequence[socket.socket],
         on_bus_link: Callable[[socket.socket], None],
         on_hint: Callable[[bytes], None],
-        *,
-        task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED,
     ) -> None:
-        """Serve until cancelled. That includes accepting on the bus port: ``on_bus_link`` gets the links of the bus,
+        """Begin to serve. That includes accepting on the bus port: ``on_bus_link`` gets the links of the bus,
         and ``on_hint`` the busy hints."""
         greetings = Greetings(self._reactor, self._accept_relayed_client, on_bus_link, on_hint)
 
@@ -110,13 +110,11 @@ class EndpointPort:
             self._relays.expire()
             self.update_ports()
 
-        async with trio.open_nursery() as nursery:
-            await nursery.start(self._relays.run)
-            self._reactor.reception.listen(bus_port, door=greetings.receive)
-            self._running = True
-            self.update_ports()
-            task_status.started()
-            await repeat(_CHECK_SECONDS, check)
+        self._relays.start(nursery)
+        self._reactor.reception.listen(bus_port, door=greetings.receive)
+        self._running = True
+        self.update_ports()
+        start_task(nursery, "Checking the endpoint port", repeat, _CHECK_SECONDS, check)
 
     def update_ports(self) -> None:
         """Open or close the ports as the options and the cluster's state require."""

@@ -27,6 +27,7 @@ from ..platforms import bind_without_port, has_hung_up
 from ..process.clock import stopwatch
 from ..process.periodic import Alarm
 from ..process.process import raise_descriptor_limit
+from ..process.tasks import start_task
 from .pipes import Pipes, TaskPipes
 
 if TYPE_CHECKING:
@@ -117,14 +118,10 @@ class Relays:
         descriptors = raise_descriptor_limit(3 * most)  # A local client needs one descriptor, and a relayed one two.
         return clients >= most or 2 * clients + self._reactor.clients >= descriptors
 
-    async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
-        """Keep the connections until cancelled."""
-        try:
-            async with trio.open_nursery() as self._nursery:
-                task_status.started()
-                await self._retry.run()
-        finally:
-            self._close_relayed()
+    def start(self, nursery: trio.Nursery) -> None:
+        """Begin to serve."""
+        self._nursery = nursery
+        start_task(nursery, "Retrying to relay clients", self._retry.run)
 
     def take(self, sock: socket.socket, peer: tuple[str, int]) -> None:
         """Connect a new client to the front, as soon as there is one."""

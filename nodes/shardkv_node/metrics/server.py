@@ -7,7 +7,6 @@ clients.
 
 from __future__ import annotations
 
-import logging
 import socket
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -24,6 +23,7 @@ from shardkv.state.standing import standing
 
 from ..process import clock
 from ..process.faults import Faults
+from ..process.tasks import start_task
 from .http import UNAUTHORIZED, Answer, credentials, refusal, serve
 from .targets import targets
 
@@ -32,6 +32,8 @@ if TYPE_CHECKING:
 
 #: The limit of concurrent connections.
 CONNECTIONS_MAX: Final = 32
+#: The pause after the system has refused a connection, for example for lack of descriptors.
+_ACCEPT_PAUSE_SECONDS: Final = 0.1
 
 
 class MetricsServer:
@@ -41,7 +43,7 @@ class MetricsServer:
         self._faults = Faults(engine.world.log)
         self._engine = engine
         self._denies = denies
-        self._listeners: dict[socket.socket, tuple[trio.SocketListener, trio.CancelScope]] = {}
+        self._listeners: dict[socket.socket, trio.SocketListener] = {}
         self._nursery: trio.Nursery | None = None
         self._connections = 0
         self._dashboard: Dashboard | None = None
@@ -54,44 +56,48 @@ class MetricsServer:
         if socks:
             self._wanted.set()
         for sock in socks:
-            self._listeners[sock] = trio.SocketListener(trio.socket.from_stdlib_socket(sock)), trio.CancelScope()
-            if self._nursery is not None:
-                self._nursery.start_soon(self._accept, *self._listeners[sock])
+            self._listeners[sock] = trio.SocketListener(trio.socket.from_stdlib_socket(sock))
+            self._start_accepting(sock)
 
     def stop_listening(self, socks: Sequence[socket.socket]) -> None:
         """Stop accepting on these sockets and close them."""
         for sock in socks:
-            listener, scope = self._listeners.pop(sock)
-            scope.cancel()
-            listener.socket.close()
+            self._listeners.pop(sock).socket.close()
 
-    async def run(self) -> None:
-        """Answer until cancelled."""
-        try:
-            async with trio.open_nursery() as self._nursery:
-                for listener in self._listeners.values():
-                    self._nursery.start_soon(self._accept, *listener)
-                await self._wanted.wait()
-                await self._faults.keep_running("Recording the dashboard's history", self._record)
-        finally:
-            self._nursery = None
-            self.stop_listening(list(self._listeners))
+    def start(self, nursery: trio.Nursery) -> None:
+        """Begin to answer."""
+        self._nursery = nursery
+        for sock in self._listeners:
+            self._start_accepting(sock)
+        start_task(nursery, "Recording the dashboard's history", self._record)
+
+    def close(self) -> None:
+        """Close all listening sockets."""
+        self.stop_listening(list(self._listeners))
 
     async def _record(self) -> None:
+        await self._wanted.wait()
         await (await self._shown()).record(lambda: bool(self._listeners))
 
-    async def _accept(self, listener: trio.SocketListener, scope: trio.CancelScope) -> None:
-        # While descriptors are short, trio would write ten tracebacks a second to standard error, which can block.
-        logging.getLogger("trio.serve_listeners").disabled = True
-        with scope, self._faults.contained("Accepting HTTP connections"):
-            await trio.serve_listeners(self._serve, [listener], handler_nursery=self._nursery)
+    def _start_accepting(self, sock: socket.socket) -> None:
+        if self._nursery is not None:
+            start_task(self._nursery, "Accepting HTTP connections", self._accept, sock)
+
+    async def _accept(self, sock: socket.socket) -> None:
+        while (listener := self._listeners.get(sock)) is not None:
+            try:
+                stream = await listener.accept()
+            except (OSError, trio.ClosedResourceError):
+                await trio.sleep(_ACCEPT_PAUSE_SECONDS)
+            else:
+                start_task(self._nursery, "An HTTP connection", self._serve, stream, afterwards=stream.socket.close)
 
     # ---- answering
 
     async def _serve(self, stream: trio.SocketStream) -> None:
         self._connections += 1
         try:
-            with self._faults.contained("An HTTP connection"), suppress(trio.BrokenResourceError, OSError):
+            with suppress(trio.BrokenResourceError, OSError):
                 async with stream:
                     peer, own_ip = stream.socket.getpeername(), stream.socket.getsockname()[0]
                     await serve(stream, partial(self._answer, peer, own_ip))

@@ -1,35 +1,25 @@
 """What an unexpected exception does to a node, by where it is raised.
 
 - In a request: that request fails (``Connections.report_bug``, ``shardkv.module.isolation``).
-- In a side task or callback, which decides nothing about the data: it is logged here, and the task starts again.
-- In a task that keeps data safe (the AOF, replication, the cluster's state): the node logs it and stops.
+- In a task or callback: it is logged here, and the task starts again or fails its own request (``tasks.py``).
+- In code that is declared vital, because it keeps data safe (the AOF, replication, the cluster's state): the node logs
+  it and stops.
 
 MemoryError always stops the node (``out_of_memory.py``).
 """
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager, suppress
-from functools import partial
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Final
-
-import trio
 
 from shardkv.state.faults import FAULTS, log_fault, note_memory_error
 
 from . import clock
 
-#: The pause before a side task starts again.
-RESTART_SECONDS: Final = 0.1
 #: The same kind of fault in the same place is logged once in this time.
 QUIET_SECONDS: Final = 60.0
-
-
-def start_unless_stopping(nursery: trio.Nursery, task: Callable[..., Awaitable[None]], *arguments: object) -> None:
-    """Start a task in another task's nursery. Those of a stopping node close in any order, before its last round."""
-    with suppress(RuntimeError):
-        nursery.start_soon(task, *arguments)
 
 
 class Faults:
@@ -54,17 +44,6 @@ class Faults:
         if kind not in self._logged or now >= self._logged[kind] + QUIET_SECONDS:
             self._logged[kind] = now
             log_fault(self._log, what, error)
-
-    def start(self, nursery: trio.Nursery, what: str, task: Callable[..., Awaitable[None]], *arguments: object) -> None:
-        """Start a side task."""
-        nursery.start_soon(partial(self.keep_running, what, task, *arguments), name=what)
-
-    async def keep_running(self, what: str, task: Callable[..., Awaitable[None]], *arguments: object) -> None:
-        """Run a side task until it returns or is cancelled, and again after each fault."""
-        while True:
-            with self.contained(what):
-                return await task(*arguments)
-            await trio.sleep(RESTART_SECONDS)
 
     def report_fatal(self, error: BaseException) -> None:
         """Log why the node stops."""

@@ -19,6 +19,8 @@ from trio.lowlevel import Abort, RunVar, Task
 
 from shardkv.errors import FAULTS
 
+from .tasks import start_task
+
 #: Jobs that are due within this many seconds are called together.
 _TOLERANCE: Final = 0.0005
 #: The most seconds by which a job runs early to save a wake-up.
@@ -93,7 +95,7 @@ class _Scheduler:
         self._sleep: trio.CancelScope | None = None
         self.shortest = 0.0
         self.is_idle: Callable[[], bool] = bool
-        trio.lowlevel.spawn_system_task(self._run)
+        start_task(None, "Calling periodic jobs", self._run, vital=True)
 
     def set_shortest(self, seconds: float) -> None:
         sooner, self.shortest = seconds < self.shortest, seconds

@@ -16,8 +16,8 @@ from shardkv.replication.primary import Replica
 from ..clients.reactor import Reactor
 from ..disk.snapshots import Snapshots, number
 from ..process import clock
-from ..process.faults import start_unless_stopping
 from ..process.periodic import repeat
+from ..process.tasks import start_task
 from .replica_client import ReplicaClient
 from .snapshot_sending import SnapshotSender
 
@@ -81,7 +81,7 @@ class ReplicationManager:
     async def run(self) -> None:
         """Until cancelled."""
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(self.client.run)
+            start_task(nursery, "Following the primary", self.client.run, vital=True)
             await repeat(TICK_SECONDS, self._tick)
 
     def _tick(self) -> None:
@@ -97,7 +97,7 @@ class ReplicationManager:
     def _serve_waits_soon(self) -> None:
         """An fsync can end in the middle of a round, so the clients in WAITAOF get their replies after it."""
         if self._replication.acks.has_waits:
-            start_unless_stopping(self.sender.nursery, self._serve_waits)
+            start_task(self.sender.nursery, "Answering WAITAOF", self._serve_waits, vital=True)
             self._reactor.yield_soon()
 
     async def _serve_waits(self) -> None:
@@ -138,7 +138,7 @@ class ReplicationManager:
 
     def request_snapshot(self) -> None:
         """See ``Transport``."""
-        start_unless_stopping(self.sender.nursery, self._begin_snapshot)
+        start_task(self.sender.nursery, "Starting a full sync", self._begin_snapshot, vital=True)
         self._reactor.yield_soon()
 
     async def _begin_snapshot(self) -> None:

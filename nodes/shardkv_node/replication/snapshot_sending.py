@@ -28,7 +28,7 @@ from ..disk.durable_files import close, delete, discard
 from ..disk.saving_child import Outcome, Report
 from ..disk.snapshot_files import temporary_path, write_descriptor, write_file
 from ..disk.snapshots import Snapshots, paced
-from ..process.faults import start_unless_stopping
+from ..process.tasks import start_task
 
 if TYPE_CHECKING:
     from ..clients.tls import Sharing
@@ -167,7 +167,7 @@ class SnapshotSender:
             except OSError as error:
                 self._drop(replica, f"SYNC failed. Can't open DB after BGSAVE: {error.strerror}")
             else:
-                start_unless_stopping(self.nursery, self._send_file, replica, file)
+                start_task(self.nursery, "Sending a snapshot", self._send_file, replica, file, vital=True)
         if remove or self._deletes_files():
             try:
                 delete(path)
@@ -225,7 +225,7 @@ class SnapshotSender:
             close(writing)
         self._log("notice", f"Background RDB transfer started by pid {child.pid}")
         self._engine.replication.syncs.snapshot_begins(order)
-        start_unless_stopping(self.nursery, self._pump, order.replicas, reading, ended)
+        start_task(self.nursery, "Sending a snapshot", self._pump, order.replicas, reading, ended, vital=True)
 
     async def _pump(self, replicas: tuple[Replica, ...], reading: int, ended: _Ending) -> None:
         """From the child to all replicas. The slowest of them sets the pace, as in Redis."""

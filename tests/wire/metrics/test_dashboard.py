@@ -212,9 +212,10 @@ def shown(kv: EngineClient) -> Iterator[str]:
         server.listen([door])
         token.append(trio.lowlevel.current_trio_token())
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(server.run)
+            server.start(nursery)
             begun.set()
             await stop.wait()
+            server.close()
             nursery.cancel_scope.cancel()
 
     thread = threading.Thread(target=trio.run, args=(serve,))

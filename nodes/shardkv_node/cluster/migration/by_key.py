@@ -7,6 +7,8 @@ On an idle connection the command sends its requests directly, so the target wor
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
 from socket import gaierror
 from typing import TYPE_CHECKING, Any
 
@@ -15,6 +17,7 @@ from hiredis import ReplyError
 
 from shardkv.commands.keys.migrate import MigrateBatch, Outcome
 
+from ...process.tasks import start_task, vital_section
 from .by_key_connections import ConnectionCache, Done, Route, outcome_of
 
 if TYPE_CHECKING:
@@ -36,6 +39,16 @@ def refusal_of(answers: Sequence[Any]) -> Outcome | None:
     return next((Outcome(refused=str(reply)) for reply in answers if isinstance(reply, ReplyError)), None)
 
 
+@dataclass(slots=True)
+class _Transfer:
+    """A batch that a task sends, and the connection that the task holds."""
+
+    batch: MigrateBatch
+    done: Done
+    route: Route | None
+    outcome: Outcome | None = None
+
+
 class MigrateSender:
     """Sends batches (the requests of one MIGRATE), sequentially per target."""
 
@@ -44,14 +57,11 @@ class MigrateSender:
         self._reactor = reactor
         self._tls = tls
         self._kept = ConnectionCache(reactor, self._begin)
-        self._nursery: trio.Nursery | None = None
+        self._nursery: trio.Nursery
         self._under_way = 0
 
     def migrate(self, batch: MigrateBatch, done: Done) -> None:
         """Send a batch. ``done`` is called once with the outcome."""
-        if self._nursery is None:
-            done(Outcome(fault="connecting to the client"))  # this node is shutting down
-            return
         route = self._kept.take((batch.host, batch.port))
         if route is not None:
             if not needed_before(batch, route.database):
@@ -67,51 +77,52 @@ class MigrateSender:
         """The number of cached connections."""
         return len(self._kept)
 
-    async def run(self) -> None:
-        """Serve until cancelled."""
-        async with trio.open_nursery() as nursery:
-            self._nursery = nursery
-            try:
-                await self._kept.run()
-            finally:
-                self._nursery = None
+    def start(self, nursery: trio.Nursery) -> None:
+        """Begin to serve."""
+        self._nursery = nursery
+        self._kept.start(nursery)
 
     def _begin(self, batch: MigrateBatch, done: Done, kept: Route | None = None) -> None:
         """Start a task for a batch, on a new connection or a cached one that the reactor is not watching."""
-        assert self._nursery is not None
-        self._nursery.start_soon(self._carry, batch, done, kept)
+        transfer = _Transfer(batch, done, kept)
+        start_task(self._nursery, "MIGRATE", self._carry, transfer, afterwards=partial(self._finish, transfer))
         self._under_way += 1
         self._reactor.keep_yielding("batches", True)
 
-    async def _carry(self, batch: MigrateBatch, done: Done, kept: Route | None) -> None:
-        outcome = await self._try(batch, kept)
-        if outcome is None:
+    async def _carry(self, transfer: _Transfer) -> None:
+        transfer.outcome = await self._try(transfer)
+        if transfer.outcome is None:
             # A cached connection turned out to be dead: the target may have closed it for being idle.
-            outcome = await self._try(batch, None)
+            transfer.outcome = await self._try(transfer)
+
+    def _finish(self, transfer: _Transfer) -> None:
         self._under_way -= 1
         self._reactor.keep_yielding("batches", bool(self._under_way))
-        done(outcome if outcome is not None else Outcome(fault="writing to target instance"))
+        if transfer.route is not None:
+            transfer.route.close()
+        with vital_section():  # This deletes the keys that have moved.
+            transfer.done(transfer.outcome or Outcome(fault="writing to target instance"))
         self._reactor.flush_woken()
 
-    async def _try(self, batch: MigrateBatch, kept: Route | None) -> Outcome | None:
+    async def _try(self, transfer: _Transfer) -> Outcome | None:
         """The outcome, or None if a cached connection turned out to be dead."""
-        route = kept or await self._dial(batch)
+        batch = transfer.batch
+        route = transfer.route or await self._dial(batch)
         if isinstance(route, Outcome):
             return route
+        transfer.route = route
         try:
             with trio.fail_after(batch.timeout):
                 outcome = await self._send(route, batch)
-        except trio.TooSlowError:
-            await trio.aclose_forcefully(route.stream)
-            return Outcome(fault="reading from target instance")
-        except Exception:  # the client must get a reply, whatever the target does
-            await trio.aclose_forcefully(route.stream)
-            if not route.fresh:
-                return None
-            return Outcome(fault="reading from target instance")
+        except Exception as error:  # the client must get a reply, whatever the target does
+            if route.fresh or isinstance(error, trio.TooSlowError):
+                return Outcome(fault="reading from target instance")
+            route.close()
+            transfer.route = None
+            return None
         route.used, route.fresh = trio.current_time(), False
-        if not self._kept.keep((batch.host, batch.port), route):
-            await trio.aclose_forcefully(route.stream)
+        if self._kept.keep((batch.host, batch.port), route):
+            transfer.route = None
         return outcome
 
     @staticmethod

@@ -19,7 +19,8 @@ from hiredis import ProtocolError, Reader, ReplyError, pack_command
 
 from shardkv.commands.keys.migrate import MigrateBatch, Outcome
 
-from ...process.periodic import poll
+from ...process.periodic import repeat
+from ...process.tasks import start_task
 from ..peer_replies import RECEIVE_SIZE, read_reply
 
 if TYPE_CHECKING:
@@ -50,6 +51,11 @@ class Route:
     def __post_init__(self) -> None:
         if isinstance(self.stream, trio.SocketStream):
             self.fd = self.stream.socket.fileno()
+
+    def close(self) -> None:
+        """Close the connection without waiting."""
+        stream = self.stream
+        (stream if isinstance(stream, trio.SocketStream) else stream.transport_stream).socket.close()
 
     def send_at_once(self, requests: Sequence[tuple[bytes, ...]]) -> None:
         """Send as much of the requests as the connection takes now; ``ask`` will send the rest."""
@@ -165,19 +171,20 @@ class ConnectionCache:
         if route in routes:
             routes.remove(route)
         self.unwatch(route)
-        assert isinstance(route.stream, trio.SocketStream)
-        route.stream.socket.close()
+        route.close()
 
-    async def run(self) -> None:
-        """Time out batches and close idle connections, until cancelled."""
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._close_idle)
-            while True:
-                self._looks_at = min((waiting.until for waiting in self._waiting.values()), default=float("inf"))
-                self._wake = trio.Event()
-                with trio.move_on_at(self._looks_at):
-                    await self._wake.wait()
-                self._fail(trio.current_time())
+    def start(self, nursery: trio.Nursery) -> None:
+        """Begin to time out batches and to close idle connections."""
+        start_task(nursery, "Timing out MIGRATE", self._time_out)
+        start_task(nursery, "Closing idle MIGRATE connections", repeat, 1.0, self._close_idle)
+
+    async def _time_out(self) -> None:
+        while True:
+            self._looks_at = min((waiting.until for waiting in self._waiting.values()), default=float("inf"))
+            self._wake = trio.Event()
+            with trio.move_on_at(self._looks_at):
+                await self._wake.wait()
+            self._fail(trio.current_time())
 
     def _fail(self, now: float) -> None:
         late = [(route, waiting) for route, waiting in self._waiting.items() if waiting.until <= now]
@@ -187,14 +194,10 @@ class ConnectionCache:
         if late:
             self._reactor.flush_woken()
 
-    async def _close_idle(self) -> None:
-        while True:
-            await poll(1.0, lambda: self._free)
+    def _close_idle(self) -> None:
+        for target, routes in list(self._free.items()):
             horizon = trio.current_time() - KEPT_SECONDS
-            for target, routes in list(self._free.items()):
-                for route in [route for route in routes if route.used < horizon]:
-                    routes.remove(route)
-                    self.unwatch(route)
-                    await trio.aclose_forcefully(route.stream)
-                if not routes:
-                    self._free.pop(target, None)
+            for route in [route for route in routes if route.used < horizon]:
+                self._lose(target, route)
+            if not routes:
+                del self._free[target]

@@ -16,6 +16,7 @@ from shardkv.cluster.topology.nodes import ranges_of
 from shardkv.errors import ReplyError
 
 from ...process import clock
+from ...process.tasks import start_task
 from .job import JobFault, SlotJob, ranges_word, silence_limit
 from .jobs import SlotJobs
 from .link import connect
@@ -55,13 +56,7 @@ class SlotImports:
         self._config = config
         self._tasks: dict[str, MigrationTask] = {}
         self._running: dict[str, trio.CancelScope] = {}
-        self._orders, self._arriving = trio.open_memory_channel[MigrationTask](float("inf"))
-
-    async def run(self) -> None:
-        """Serve until cancelled."""
-        async with trio.open_nursery() as nursery:
-            async for task in self._arriving:
-                nursery.start_soon(self._import, task)
+        self.nursery: trio.Nursery
 
     def start(self, slots: int, source: str) -> str:
         """Start a task and return its ID. Raises ReplyError."""
@@ -74,7 +69,7 @@ class SlotImports:
         id, me = secrets.token_hex(20), self._node.machine.view.myself
         self._tasks[id] = MigrationTask(id, slots, source, me, "import", "connecting", clock.unix_ms())
         self._running[id] = trio.CancelScope()
-        self._orders.send_nowait(self._tasks[id])
+        start_task(self.nursery, "Asking for slots", self._import, self._tasks[id])
         return id
 
     def tasks(self) -> list[MigrationTask]:
@@ -107,7 +102,7 @@ class SlotImports:
     async def _import(self, task: MigrationTask) -> None:
         if task.id not in self._running:
             return
-        with self._running[task.id]:
+        with trio.CancelScope() as self._running[task.id]:  # A task that starts again cannot reuse its scope.
             while not self._is_done(task):
                 try:
                     await self._attempt(task)

@@ -14,6 +14,7 @@ from shardkv.keyspace.database import Database
 from shardkv.state.session import Session
 
 from ...process import clock
+from ...process.tasks import start_task
 from .job import SlotJob as SlotJob
 from .source import TOO_FAST, Export
 from .target import Imports
@@ -40,7 +41,7 @@ class SlotJobs:
         """Serve until cancelled."""
         async with trio.open_nursery() as nursery:
             async for export in self._ordered:
-                nursery.start_soon(self._run_export, export)
+                start_task(nursery, "Exporting slots", self._run_export, export, vital=True)
 
     async def _run_export(self, export: Export) -> None:
         await export.run()

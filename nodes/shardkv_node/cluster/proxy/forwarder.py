@@ -19,7 +19,7 @@ import trio
 
 from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Verdict, is_refusal, judge, node_named
 
-from ...process.faults import Faults
+from ...process.tasks import contained, start_task
 from .links import Delivery, Link, LinkProtocol
 from .pool import Pool
 
@@ -95,7 +95,7 @@ class RequestForwarder:
         self.pool = Pool(reactor, views, dialler, self.watching)
         self._log = log
         self._jobs: dict[Session, _Job] = {}
-        self._later: list[tuple[float, Callable[[], None]]] = []
+        self._later: list[tuple[float, _Job, Callable[[], None]]] = []
         self._given: dict[Link, None] = {}  #: links with data to send
         self._wake = trio.Event()
 
@@ -173,7 +173,7 @@ class RequestForwarder:
             link = self.pool.shared(its_own.node, its_own.protocol)
             link.give(Delivery(RemoteRequest((words,), repeatable=True), _ignore))
             link.flush()
-        self._wait(partial(self._unblock, job), 0)
+        self._wait(job, partial(self._unblock, job), 0)
 
     # ---- plans
 
@@ -214,7 +214,7 @@ class RequestForwarder:
         elif now > job.until:
             self._end(job, _DOWN)
         else:
-            self._wait(lambda: self._advance(job, []), pause.seconds)
+            self._wait(job, lambda: self._advance(job, []), pause.seconds)
 
     def _end(self, job: _Job, reply: bytes | None) -> None:
         job.over = True
@@ -314,7 +314,7 @@ class RequestForwarder:
     def _refused(self, remote: _PendingRequest) -> None:
         """Retry a request that no node can serve now. One for a specific node returns to the plan instead."""
         if remote.remote.node is not None:
-            self._wait(partial(self._return_to_plan, remote), 0)
+            self._wait(remote.job, partial(self._return_to_plan, remote), 0)
             return
         now = trio.current_time()
         remote.until = remote.until or now + self._retry_seconds
@@ -322,7 +322,7 @@ class RequestForwarder:
             self._answered(remote, remote.refusal)
             return
         remote.redirected = 0
-        self._wait(partial(self._try_again, remote), 0)
+        self._wait(remote.job, partial(self._try_again, remote), 0)
 
     def _try_again(self, remote: _PendingRequest) -> None:
         if not remote.job.over:
@@ -342,32 +342,38 @@ class RequestForwarder:
 
     # ---- time
 
-    def _wait(self, then: Callable[[], None], seconds: float) -> None:
+    def _wait(self, job: _Job, then: Callable[[], None], seconds: float) -> None:
         """Continue after at least ``seconds``."""
         if not self._later:
             self._wake.set()
-        self._later.append((trio.current_time() + max(seconds, LOOK_SECONDS), then))
+        self._later.append((trio.current_time() + max(seconds, LOOK_SECONDS), job, then))
 
-    async def run(self) -> None:
-        """Retry waiting requests until cancelled."""
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(self.pool.run)
-            Faults(self._log).start(nursery, "Checking the proxy's connections", self.pool.maintain)
-            while True:
-                if not self._later:
-                    self._wake = trio.Event()
-                    await self._wake.wait()
-                await trio.sleep(LOOK_SECONDS)
-                self._try_later()
-                self._reactor.flush_woken()
+    def start(self, nursery: trio.Nursery) -> None:
+        """Begin to serve."""
+        self.pool.start(nursery)
+        start_task(nursery, "Retrying forwarded requests", self._retry)
+
+    async def _retry(self) -> None:
+        while True:
+            if not self._later:
+                self._wake = trio.Event()
+                await self._wake.wait()
+            await trio.sleep(LOOK_SECONDS)
+            self._try_later()
+            self._reactor.flush_woken()
 
     def _try_later(self) -> None:
         now = trio.current_time()
-        due = [then for at, then in self._later if at <= now]
+        due = [(job, then) for at, job, then in self._later if at <= now]
         self._later = [waiting for waiting in self._later if waiting[0] > now]
-        for then in due:
-            then()
+        for job, then in due:
+            with contained("Retrying forwarded requests", partial(self._abandon, job)):
+                then()
         self._flush()
+
+    def _abandon(self, job: _Job) -> None:
+        if not job.over:
+            self._end(job, None)
 
 
 def connection_refused(reply: bytes) -> bytes:

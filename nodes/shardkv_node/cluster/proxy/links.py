@@ -67,7 +67,7 @@ class Link:
         self._shared = shared
         self.node = node
         self.protocol = protocol
-        self.closed = False
+        self.was_opened = self.closed = False
         self.client_id = b""  #: its CLIENT ID on the peer
         self.used = trio.current_time()
         self.refusal = b""  #: why the peer refused the connection
@@ -196,6 +196,7 @@ class Link:
         self._sock = sock
         self._reactor.add_reader(sock.fileno(), self._ready, self.close)
         self._greet(sock, self._greeting(dialler))
+        self.was_opened = True
 
     def switch(self, protocol: LinkProtocol) -> None:
         """Go on with another protocol or database, which keeps the watches. A connection that is in use closes."""

@@ -4,6 +4,7 @@ dedicated one for each client that blocks or watches keys there."""
 from __future__ import annotations
 
 from collections.abc import Callable, Container
+from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
 import trio
@@ -11,6 +12,7 @@ import trio
 from shardkv.cluster.topology.nodes import PFAIL
 
 from ...process.periodic import repeat
+from ...process.tasks import start_task
 from .links import Link, LinkProtocol
 
 if TYPE_CHECKING:
@@ -44,9 +46,8 @@ class Pool:
         self._watching = watching
         self._shared: dict[tuple[NodeId, LinkProtocol], Link] = {}
         self._private: dict[Session, dict[NodeId, Link]] = {}
-        self._fresh: list[Link] = []  #: to be dialled
         self._dialling = 0
-        self._wake = trio.Event()
+        self._nursery: trio.Nursery
 
     def shared(self, node: Node, protocol: LinkProtocol) -> Link:
         """The shared connection to a node."""
@@ -74,33 +75,24 @@ class Pool:
         for link in self._private.pop(session, {}).values():
             link.close()
 
-    async def run(self) -> None:
-        """Open new connections until cancelled."""
-        async with trio.open_nursery() as nursery:
-            while True:
-                if not self._fresh:
-                    self._wake = trio.Event()
-                    await self._wake.wait()
-                fresh, self._fresh = self._fresh, []
-                for link in fresh:
-                    nursery.start_soon(self._open, link)
-
-    async def maintain(self) -> None:
-        """Close unneeded connections until cancelled."""
-        await repeat(LOOK_SECONDS, self._maintain)
+    def start(self, nursery: trio.Nursery) -> None:
+        """Begin to open connections, and to close those that are not needed."""
+        self._nursery = nursery
+        start_task(nursery, "Checking the proxy's connections", repeat, LOOK_SECONDS, self._maintain)
 
     def _new(self, node: Node, protocol: LinkProtocol, *, shared: bool) -> Link:
         link = Link(node, protocol, self._reactor, shared=shared)
-        self._fresh.append(link)
+        self._dialling += 1
         self._reactor.keep_yielding("proxy", True)
-        self._wake.set()
+        finish = partial(self._finish_dialling, link)
+        start_task(self._nursery, "Opening a proxy connection", link.open, self._dialler, afterwards=finish)
         return link
 
-    async def _open(self, link: Link) -> None:
-        self._dialling += 1
-        await link.open(self._dialler)
+    def _finish_dialling(self, link: Link) -> None:
         self._dialling -= 1
-        self._reactor.keep_yielding("proxy", bool(self._dialling or self._fresh))
+        self._reactor.keep_yielding("proxy", bool(self._dialling))
+        if not link.was_opened:
+            link.close()
         self._reactor.flush_woken()
 
     def _maintain(self) -> None:
