@@ -18,6 +18,7 @@ from shardkv.cluster.topology.view import ClusterView
 from shardkv.errors import ReplyError
 
 if TYPE_CHECKING:
+    from shardkv.cluster.migration.slot_state import SlotState
     from shardkv.cluster.orders import AdminCommand
     from shardkv.engine.engine import Engine
     from shardkv.state.session import Session
@@ -125,6 +126,12 @@ class LoneCluster:
 
     def slot_state_changed(self) -> None:
         """It is never a replica."""
+
+    def copy_changed(self) -> None:
+        """No other node counts on this copy."""
+
+    def why_keep_copy(self, source: SlotState | None) -> str:
+        return self.machine.why_keep_copy(source)
 
     def depart(self) -> None:
         """No keys are ever migrated."""

@@ -12,9 +12,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import lru_cache
 from heapq import heappush
 from math import ceil
 from typing import TYPE_CHECKING
+from zlib import crc32
 
 from .bus.messages import (
     COUNTER_NAMES,
@@ -91,7 +93,7 @@ class Core:
         self.resignation = Resignation()
         has_replicas = view.me.is_primary and bool(view.assigned and view.shard_mates)
         must_compare = has_replicas and not view.newborn
-        self.comparison = Comparison(now, pending=must_compare, electable_since=now)
+        self.comparison = Comparison(now, pending=must_compare, electable_since=now, is_alone=not view.shard_mates)
         self.promises = Promises(view, now, view.longest_lease_ms / 1000 or settings.node_timeout)
         self.leases = Leases(was_needed=view.me.owns_slots or has_replicas)
         self.partners = Partners()
@@ -435,6 +437,7 @@ class Core:
             view.strays,
             view.offers,
             view.voter_list,
+            view.given_up,
             self.data.offset,
             self.data.keys,
             leader := view.leaders.get(me.shard_id),
@@ -485,8 +488,14 @@ class Core:
                 summary=summary,
                 leader=leader,
                 fence=self.fence.offset,
+                given_up=_checksum(view.given_up),
             )
         return self._header
+
+
+@lru_cache(maxsize=4)
+def _checksum(ids: frozenset[NodeId]) -> int:
+    return crc32("".join(sorted(ids)).encode())
 
 
 def _told(moves: Mapping[int, NodeId]) -> tuple[tuple[int, NodeId], ...]:

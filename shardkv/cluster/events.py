@@ -92,6 +92,16 @@ class Progress:
     loaded snapshot (0: unknown). ``keys``: the number of keys, excluding those being deleted or imported by atomic
     migration. ``silence``: on a replica, seconds since the last byte from its primary; None without a complete copy
     (not synchronized since the start, or during a full sync). ``linked``: the replication link is up and streaming.
+
+    No guarantee rests on the periodic reports:
+
+    - ``copy_id`` and ``is_discarded`` are reported before the data change (``failover/copies.py``), and a new
+      ``slot_state`` comes at once as ``Inherited``. The first event of a process says ``loading``.
+    - Within one copy, ``offset``, ``position`` and ``replicated`` only advance, so a late report claims too little.
+      Where that would do harm, before a full sync and when a primary compares copies, the node reports first.
+    - ``keys`` and ``transferring`` allow a step only in the event that reports them.
+    - ``copies`` admits a replica only if ``awaited`` shows that replies already wait for it.
+    - The other fields decide only how soon the machine reacts.
     """
 
     offset: int
@@ -121,6 +131,17 @@ class Progress:
     """The offset at which the state ``replicated`` ends."""
     slot_state: SlotState | None = None
     """The last slot state in the data, which says from which shard they are."""
+    is_discarded: bool = False
+    """A full sync has begun to replace the data, and has not ended."""
+    is_restored: bool = False
+    """The operator has chosen these data, with ``preload-file``."""
+    has_last_write: bool = True
+    """The node knows the offset of its last write. Unlike ``position``, this holds while a snapshot arrives."""
+
+    def term_in(self, shard: str) -> int:
+        """Return the term of the last write, or 0 if it is unknown or the data are those of another shard."""
+        state = self.slot_state
+        return state.term if self.has_last_write and state is not None and state.shard == shard else 0
 
 
 @dataclass(frozen=True, slots=True)

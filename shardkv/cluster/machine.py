@@ -26,7 +26,7 @@ The rules share one ``Core``. Each of these may import only those below it, whic
 - ``message_handling``, ``serving``, ``routine``: incoming messages, who may serve, and the events that change nothing
 - ``admin``: CLUSTER commands
 - ``failover``: elections, manual failovers, and which copy wins after a restart
-- ``membership``: who may join, and rediscovery after all addresses have changed
+- ``membership``: who may join, whose ID is out of date, and rediscovery after all addresses have changed
 - ``migration``: which shard owns each slot, and slots that move
 - ``liveness``: when to connect, whom to ping, PFAIL and FAIL
 - ``clients``: redirections, published messages and replica reads
@@ -74,6 +74,7 @@ from .events import (
     Strayed,
     Tick,
 )
+from .failover.copies import end_copy, why_keep_copy
 from .failover.manual_failover import confirm_pause, time_out
 from .failover.position import Position
 from .leases.confirmation import why_unconfirmed
@@ -273,11 +274,29 @@ class ClusterMachine:
         return why_unconfirmed(self._core, now)
 
     @property
+    def is_alone(self) -> bool:
+        """Whether this node knows no other node of its shard. It has compared its data with none of them then, and so
+        gives none a full sync."""
+        return not self.view.shard_mates
+
+    def why_keep_copy(self, source: SlotState | None) -> str:
+        """Return why this node must not load a snapshot with this slot state, or an empty string (``copies.py``)."""
+        return why_keep_copy(self._core, source)
+
+    @property
+    def has_rolled_back_primary(self) -> bool:
+        """Whether this replica's primary has forgotten that it leads (``rollbacks.py``)."""
+        primary = self._core.peers.get(self.view.me.primary or "")
+        return primary is not None and primary.is_rolled_back
+
+    @property
     def primary_found(self) -> bool:
         """Whether the primary's address is confirmed. If all addresses can change at once, another node may have it
         now, and syncing from that node would overwrite this replica's data. The primary must also have answered this
         process once, which it does not if it takes the process for a clone."""
         core = self._core
+        if core.view.is_given_up or core.view.me.primary in core.view.given_up:
+            return False
         peer = core.peers.get(core.view.me.primary or "")
         found = peer is None or (peer.links.outbound is not None and peer.arrivals.answered_on == peer.links.outbound)
         return found or (peer is not None and peer.arrivals.answered_on is not None and not core.settings.seeds)
@@ -393,6 +412,8 @@ class ClusterMachine:
 
     def _progress(self, event: Progress) -> None:
         core = self._core
+        if core.data.copy_id not in ("", event.copy_id):
+            end_copy(core)
         was_readable = (core.position.loading, bool(core.data.offset))
         states = filter(None, (event.slot_state, core.succession.state))
         is_foreign = core.view.me.is_replica and any(state.shard != core.view.me.shard_id for state in states)

@@ -21,6 +21,7 @@ from .bus.messages import (
     AuthRequest,
     Duplicate,
     Fail,
+    GivenUp,
     Header,
     LeaseGrant,
     LeaseRequest,
@@ -33,6 +34,7 @@ from .bus.messages import (
     Pong,
     Publish,
     PublishBatch,
+    Published,
     PublishPart,
     PublishShard,
     StepAside,
@@ -60,6 +62,9 @@ from .liveness.gossip import absorb, apply_forgotten, compose, forgotten, ping
 from .liveness.watching import compare_with_voter
 from .membership.clones import receive_duplicate
 from .membership.discovery import found
+from .membership.given_up import compare_given_up, keep_out, receive_given_up
+from .membership.identity import check_own_records
+from .membership.rollbacks import check_for_rollback
 from .migration.handover import read_outcome_from_pong, receive_outcome
 from .migration.slot_claims import learn_current_epoch, receive_slot_claims, receive_update, settle_collision
 from .migration.strays import receive_strays
@@ -98,8 +103,19 @@ def handle_message(core: Core, event: Received) -> None:
     if isinstance(message, Duplicate):
         receive_duplicate(core, message)
         return
+    if core.view.given_up and keep_out(core, event):
+        return
+    if isinstance(message, GivenUp):
+        receive_given_up(core, message, link)
+        return
     if peer is not None:
-        _note_sender(core, peer, link, header)
+        check_for_rollback(core, peer, header)
+        if not peer.is_rolled_back:
+            _note_sender(core, peer, link, header)
+        elif not isinstance(message, Published):
+            return
+    elif isinstance(message, Ping):
+        check_own_records(core, header)
     if isinstance(message, Ping | Meet | Pong):
         _receive_ping(core, event, message, known)
     elif peer is None:
@@ -240,6 +256,7 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
             receive_correction(core, core.view.nodes[peer.id], message)
         if link > 0 and core.doubts.by_offer:
             read_outcome_from_pong(core, peer, header)
+    compare_given_up(core, header, link)
     if message.forgotten:
         apply_forgotten(core, message.forgotten)
 

@@ -133,6 +133,13 @@ class ForgetNode:
 
 
 @dataclass(frozen=True, slots=True)
+class GiveUpNode:
+    """CLUSTER GIVEUP."""
+
+    node: NodeId
+
+
+@dataclass(frozen=True, slots=True)
 class ResetNode:
     """CLUSTER RESET [HARD|SOFT]. A replica is emptied by the caller on its ``Follow(None)``; ``empty`` matters to a
     primary."""
@@ -228,6 +235,7 @@ AdminCommand: TypeAlias = (
     | DoubtSlots
     | GiveSlots
     | ForgetNode
+    | GiveUpNode
     | ResetNode
     | Replicate
     | Failover

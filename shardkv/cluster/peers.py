@@ -247,6 +247,8 @@ class Peer:
     """The peer's silence counts from this time at the earliest, because this node has stood still (``stalls.py``)."""
     proven_until: float = 0.0
     """Until this time, a link that uses the peer's ID must have proven the password (``admission.py``)."""
+    is_rolled_back: bool = False
+    """The peer is ignored, because it has forgotten that it leads its shard (``rollbacks.py``)."""
     orphaned_at: float = 0.0
     """Since when the peer has been a primary without a working replica (``replica_migration.py``)."""
     copy_id: str = ""

@@ -18,6 +18,7 @@ class Phase(Enum):
     AWAITING_LEADERSHIP = "awaiting-leadership"  #: most acceptors have not recorded its in-sync set
     SERVING = "serving"
     RESIGNING = "resigning"  #: its writes wait while a replica takes over
+    GIVEN_UP = "given-up"  #: the cluster has continued without it
     STOPPING = "stopping"
 
 

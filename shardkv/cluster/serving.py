@@ -28,7 +28,7 @@ from .failover.manual_failover import tend_manual
 from .failover.primary_watch import watch
 from .failover.resignation import resign_if_unable, resign_if_unfollowed
 from .failover.tail import end_fetch_if_done
-from .leases.confirmation import NO_LEADERSHIP, NO_LEASE, is_confirmed, why_unconfirmed
+from .leases.confirmation import GIVEN_UP, NO_LEADERSHIP, NO_LEASE, is_confirmed, why_unconfirmed
 from .liveness.failure_detection import assess_if_due, is_lost_alone
 from .migration.slot_claims import announce
 from .phases import Phase, Standing
@@ -70,6 +70,8 @@ def _standing(core: Core) -> Standing:
     down = "" if view.state == "ok" else "the cluster is down, as this node sees it"
     if core.data.loading:
         return Standing(Phase.LOADING, "it is loading its data")
+    if view.is_given_up:
+        return Standing(Phase.GIVEN_UP, GIVEN_UP)
     may_be_cut = not down and any(is_lost_alone(core, view.nodes[node]) for node in core.suspects)
     cut = _cut_from_primary(core) if may_be_cut else ""
     if view.me.is_replica:

@@ -16,6 +16,8 @@ from .stream import GETACK, PING, Stream
 NO_ID: Final = "0" * 40
 #: The AUX field of a snapshot that has ``History.written``.
 WRITTEN_FIELD: Final = b"shardkv-written"
+#: The AUX field that has the second id, and after a colon the last offset that this history shares with it.
+ANCESTOR_FIELD: Final = b"shardkv-ancestor"
 _NO_WRITES: Final = (GETACK, PING)
 
 

@@ -18,6 +18,7 @@ from .session import Session
 if TYPE_CHECKING:
     from ..cluster.admin.describe import LinkRecord
     from ..cluster.machine import ClusterMachine
+    from ..cluster.migration.slot_state import SlotState
     from ..cluster.orders import AdminCommand
     from ..cluster.topology.view import ClusterView
     from ..resp.replies import EncodedParts, Reply
@@ -150,6 +151,12 @@ class ClusterPort(Protocol):
 
     def slot_state_changed(self) -> None:
         """Replicated or loaded data has changed ``Sharding.slot_state``."""
+
+    def copy_changed(self) -> None:
+        """Tell the machine at once that this node's data have a new copy ID."""
+
+    def why_keep_copy(self, source: SlotState | None) -> str:
+        """Why this replica must not load a snapshot with this slot state; empty if it may."""
 
     def depart(self) -> None:
         """Keys or clients are about to be sent to a target, so the open slots must be persisted."""

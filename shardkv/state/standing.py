@@ -18,7 +18,9 @@ def standing(ctx: Context) -> Standing:
     phase, reason = alone if cluster is None else cluster.machine.standing
     if readiness.disk_fault is not None:
         reason = f"it cannot write to its disk: {readiness.disk_fault.removeprefix('MISCONF ')}"
-    elif replication.stale:
+    elif replication.sync_refusal:
+        reason = f"it keeps its data, because {replication.sync_refusal}"
+    elif replication.stale and phase is not Phase.GIVEN_UP:
         reason = "it is not in step with its primary"
     elif not reason and readiness.lacks_replicas and replication.quorum_acks.waits:
         reason = TOO_FEW_REPLICAS

@@ -214,6 +214,7 @@ def test_commands_that_redis_7_0_has_not_came_with_a_later_version() -> None:
         "cluster|share",  # nor options and users that belong to a cluster
         "cluster|shared",
         "cluster|unshare",
+        "cluster|giveup",  # nor a ban without an end
         "cluster|resync",  # nor a command that forces a full sync
         "himport|help",  # every container has one here
         "bless|help",

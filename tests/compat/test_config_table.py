@@ -84,6 +84,7 @@ LATER = {
     "cluster-auth-secret-accepted": "shardkv",
     "cluster-auth-secret-file": "shardkv",
     "cluster-busy-timeout": "shardkv",
+    "cluster-replaced-data-ttl": "shardkv",
     "cluster-replicas": "shardkv",
     "cluster-host-change": "shardkv",
     "cluster-seeds": "shardkv",

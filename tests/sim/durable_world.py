@@ -57,6 +57,8 @@ class Data:
     copy_id: str = ""
     whole: bool = False
     """As a replica: it has fully synced since its start."""
+    is_discarded: bool = False
+    """A full sync has dropped its data, and has not brought the new ones yet."""
     has_streamed: bool = False
     """It has been linked to its present primary."""
     linked: str = ""
@@ -126,7 +128,7 @@ class DurableWorld(Cluster):
         store.held, store.unanswered = no_replies(), []
         store.logged_at = store.frozen_until = 0.0
         host.skew = self.rng.uniform(-7200, 7200) if self.skews else 0.0
-        store.whole, store.linked, store.fetches_from = False, "", ""
+        store.whole, store.linked, store.fetches_from, store.is_discarded = False, "", "", False
         for replica in self.stores.values():
             replica.linked = "" if replica.linked == host.name else replica.linked
         self._renew(store)
@@ -217,6 +219,7 @@ class DurableWorld(Cluster):
             store.quorum_acks.apply_order(effect)
         elif isinstance(effect, Follow) and (effect.primary is None or effect.primary != host.following):
             store.linked, store.has_streamed = "", False
+            store.is_discarded &= effect.primary is not None
             store.loaded = len(store.log) if effect.primary is None else None
             store.quorum_acks.begin(len(store.log))
             if effect.primary is not None:
@@ -246,7 +249,7 @@ class DurableWorld(Cluster):
     def _fetch(self, host: Host, sibling: Host) -> None:
         store, source = self.stores[host.name], self.stores[sibling.name]
         store.linked, there = "", len(store.log)
-        if self.now < store.fetched_at:
+        if self.now < store.fetched_at or store.is_discarded:
             return
         is_cut = (host.name, sibling.name) in self.cuts or (sibling.name, host.name) in self.cuts
         if not (is_cut or self.is_frozen(sibling.name) or host.disk_is_full) and source.log[:there] == store.log:
@@ -278,22 +281,19 @@ class DurableWorld(Cluster):
             if (host.name, primary.name) in self.cuts or primary.machine.checks_replicas:
                 return
             is_full_sync = not (store.whole or there) or source.log[:there] != store.log
-            if is_full_sync and primary.machine.why_unconfirmed(self.now + primary.skew):
+            if is_full_sync and (primary.machine.why_unconfirmed(self.now + primary.skew) or primary.machine.is_alone):
+                return
+            if is_full_sync:
+                store.linked = primary.name if self._begin_full_sync(host, source.state) else ""
                 return
             store.linked = primary.name
-            if is_full_sync:
-                self._renew(store)
-                store.log, store.whole, store.state = [], False, None
-                store.loaded_at = self.now + self.full_sync_seconds + self.rng.random()
-                store.logged_at = store.loaded_at + self.rng.random()
-                return
         if not store.whole and self.now < store.loaded_at:
             return
         news = source.log[there : self._arrived(store, len(source.log))]
-        if len(news) > 1 and self.rng.random() < self.jitter:
+        if len(news) > 1 and not store.is_discarded and self.rng.random() < self.jitter:
             news = news[: self.rng.randrange(len(news))]
         store.log += news
-        store.whole = store.has_streamed = True
+        store.whole, store.has_streamed, store.is_discarded = True, True, False
         if store.find_state(there):
             self._handle(host, Inherited(store.state))
         if self.syncs:
@@ -308,6 +308,22 @@ class DurableWorld(Cluster):
                 Copy(self.id(host.name), store.copy_id),
                 len(store.log),
             )
+
+    def _begin_full_sync(self, host: Host, state: SlotState | None) -> bool:
+        """A snapshot with this slot state has arrived. Returns whether the replica loads it."""
+        self._report_progress(host)
+        if host.machine.why_keep_copy(state):
+            return False
+        self._discard_copy(host)
+        return True
+
+    def _discard_copy(self, host: Host) -> None:
+        store = self.stores[host.name]
+        self._renew(store)
+        store.log, store.whole, store.state, store.linked, store.is_discarded = [], False, None, "", True
+        store.loaded_at = self.now + self.full_sync_seconds + self.rng.random()
+        store.logged_at = store.loaded_at + self.rng.random()
+        self._report_progress(host)
 
     def _arrived(self, store: Data, length: int) -> int:
         """How much of its primary's log has reached a replica."""
@@ -355,7 +371,7 @@ class DurableWorld(Cluster):
         syncs = sum(
             other.linked == host.name and not self.is_offered(other) for other in map(self.stores.get, self.up())
         )
-        self._handle(host, Progress(*progress, host.disk_is_full, syncs, store.stated, state))
+        self._handle(host, Progress(*progress, host.disk_is_full, syncs, store.stated, state, store.is_discarded))
 
     def is_replicated(self, name: str, offset: int) -> bool:
         """Whether a primary's replicas have acknowledged an offset, as ``SlotStateStream`` decides that."""
@@ -379,7 +395,7 @@ class DurableWorld(Cluster):
     def save(self, name: str) -> None:
         """What a node holds now is on its disk."""
         store = self.stores[name]
-        if self.now >= store.logged_at and not self.hosts[name].disk_is_full:
+        if self.now >= store.logged_at and not (store.is_discarded or self.hosts[name].disk_is_full):
             store.disk = list(store.log)
 
     # Clients --------------------------------------------------------------------------------------------------------

@@ -5,9 +5,16 @@ from __future__ import annotations
 import pytest
 
 from tests.sim.lives.life import Life
+from tests.sim.lives.small_life import SmallLife
 
 
 @pytest.mark.parametrize("number", range(6))
 def test_a_random_life_keeps_every_guarantee(seed, number):
     print(f'To replay it: make lives ARGS="--seed {seed + number} --replay"')
     Life(seed + number).live()
+
+
+@pytest.mark.parametrize("number", range(6))
+def test_a_small_life_keeps_every_guarantee(seed, number):
+    print(f'To replay it: make lives ARGS="--seed {seed + number} --small --replay"')
+    SmallLife(seed + number).live()

@@ -27,6 +27,7 @@ def paint(engine: Engine, view: ClusterView, jobs: Sequence[object] = ()) -> Non
         position=Position(),
         is_in_sync=True,
         copies_in_sync=1,
+        has_rolled_back_primary=False,
         lateness=0.0,
         dropped_messages=0,
     )

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import click
+from shardkv_node.disk.replaced_data import FOLDER as REPLACED_DATA
 
 from shardkv.cluster.migration.slot_state import SlotState
 from shardkv.cluster.topology import nodesconf
@@ -138,6 +139,11 @@ def _is_of_replica(manifest: Path) -> bool:
     return view is not None and view.me.is_replica
 
 
+def _is_in_use(manifest: Path) -> bool:
+    """Whether a node would load this AOF."""
+    return not manifest.name.startswith("temp-") and manifest.parent.parent.name != REPLACED_DATA
+
+
 def restore_folders(
     folders: Sequence[Path], seconds: int, *, yes: bool, dry_run: bool, as_json: bool, partial: bool = False
 ) -> None:
@@ -145,7 +151,7 @@ def restore_folders(
     Raises Failure."""
     manifests: dict[Path, None] = {}
     for folder in folders:
-        found = sorted(path for path in folder.resolve().rglob("*.manifest") if not path.name.startswith("temp-"))
+        found = sorted(filter(_is_in_use, folder.resolve().rglob("*.manifest")))
         if not found:
             raise Failure(f"there is no AOF (*.manifest) below {folder}")
         manifests |= dict.fromkeys(found)

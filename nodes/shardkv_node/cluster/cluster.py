@@ -31,6 +31,7 @@ from shardkv.cluster.events import (
 )
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.migration.orphan_slots import claims_of, foreign_slots
+from shardkv.cluster.migration.slot_state import SlotState
 from shardkv.cluster.orders import AdminCommand, ResetNode, SendPublish
 from shardkv.cluster.shared.shared_config import Entries, SharedConfig
 from shardkv.cluster.topology.nodes import NodeId, bitmap_of
@@ -404,6 +405,8 @@ class ClusterNode:
         self.hidden.apply_view(view)
         before, self._routed = self._routed or view, view
         self._remember(before, view)
+        if view.given_up != before.given_up and not self.may_sync():
+            self._engine.replication.downstream.transport.break_link()
         self.endpoint.on_view_change(view)
         apply_routes(self._engine, before, view)
         if is_slowed() and view.in_sync.get(view.me.shard_id) != before.in_sync.get(view.me.shard_id):
@@ -523,14 +526,22 @@ class ClusterNode:
             self._reactor.yield_soon()
         if self.driver.bus_effects != bus_effects:
             self._reactor.yield_soon()  # let the bus send its messages
-        if isinstance(order, ResetNode) and was_replica and not isinstance(reply, ReplyError):
-            self._file.settle()  # it stops replicating now
-            self._engine.keys.empty()  # its keys were another node's
         if isinstance(order, ResetNode) and not isinstance(reply, ReplyError):
-            self._engine.sharding.revisions.clear()  # they mean nothing in another cluster
-            self._engine.sharding.ledger.replace()
-            self.shared.forget()
+            self._finish_reset(was_replica=was_replica)
         return reply
+
+    def _finish_reset(self, *, was_replica: bool) -> None:
+        engine = self._engine
+        if was_replica:
+            self._file.settle()  # it stops replicating now
+        engine.replication.flush()
+        engine.replication.mark_diverged()
+        engine.replication.downstream.listen()
+        if was_replica:
+            engine.keys.empty()  # its keys were another node's
+        engine.sharding.revisions.clear()  # they mean nothing in another cluster
+        engine.sharding.ledger.replace()
+        self.shared.forget()
 
     @property
     def view(self) -> ClusterView:
@@ -565,6 +576,15 @@ class ClusterNode:
         """See ``ClusterPort``. Of the states in the node's own files, only the last one counts."""
         if not self._loading and (self._engine.replication.is_replica or self.machine.view.me.is_replica):
             self.driver.submit(Inherited(self._engine.sharding.slot_state))
+
+    def copy_changed(self) -> None:
+        """See ``ClusterPort``."""
+        self.driver.submit(self._progress())
+
+    def why_keep_copy(self, source: SlotState | None) -> str:
+        """See ``ClusterPort``."""
+        self.driver.submit(self._progress())
+        return self.machine.why_keep_copy(source)
 
     def settle(self) -> None:
         """See ``ClusterPort``."""

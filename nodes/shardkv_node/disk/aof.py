@@ -274,6 +274,15 @@ class AppendOnly:
             self.writer.retire()
         state.enabled = state.awaiting_base = state.scheduled = False
 
+    def current_files(self) -> list[Path]:
+        """Append what is recorded, and return the manifest with its files. There are none unless they hold the data."""
+        self._rewriter.installer.finish()
+        if not self.state.enabled or self.state.awaiting_base:
+            return []
+        self.writer.commit()
+        manifest = self.folder.manifest
+        return [*map(self.folder.path, manifest.parts), self.folder.path(manifest.file_name)]
+
     def restart_after_sync(self) -> None:
         """Restart the AOF as soon as a child can be forked: a full sync has replaced all data."""
         self.backup.fail("a full sync replaced the data")

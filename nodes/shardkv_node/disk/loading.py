@@ -73,15 +73,20 @@ def log_repairs(loader: RdbLoader, what: str, log: Callable[[str, str], None]) -
 
 
 def restore_definitions(
-    engine: Engine, loader: RdbLoader | RdbProof, *, flush: bool = True, replace: bool = False
+    engine: Engine,
+    loader: RdbLoader | RdbProof,
+    *,
+    flush: bool = True,
+    replace: bool = False,
+    only_functions: bool = False,
 ) -> None:
     """Install a snapshot's functions. ``flush`` removes the existing ones first; ``replace`` overwrites those of the
     same name. Module data takes effect with ``Services.loaded``. On RdbFault nothing is changed."""
     try:
-        revisions = stored_revisions(loader) if isinstance(loader, RdbLoader) else None
+        revisions = stored_revisions(loader) if isinstance(loader, RdbLoader) and not only_functions else None
         services = engine.keys.services.read(loader.module_data, engine.modules.tables.services)
         engine.scripts.restore_libraries(loader.libraries, flush=flush, replace=replace, patient=True)
-        if isinstance(loader, RdbLoader):
+        if revisions is not None:
             engine.sharding.ledger.replace(loader.remarks.get(ledger.FIELD) if engine.config.cluster_enabled else None)
             engine.sharding.inherit(loader.remarks.get(slot_state.FIELD))
     except ReplyError as error:

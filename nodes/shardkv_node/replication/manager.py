@@ -10,7 +10,7 @@ import trio
 
 from shardkv.engine.engine import Engine
 from shardkv.persist.aof.marks import ResumePoint
-from shardkv.replication.history import WRITTEN_FIELD
+from shardkv.replication.history import ANCESTOR_FIELD, WRITTEN_FIELD
 from shardkv.replication.primary import Replica
 
 from ..clients.reactor import Reactor
@@ -19,6 +19,7 @@ from ..process import clock
 from ..process.periodic import repeat
 from ..process.tasks import start_task
 from .replica_client import ReplicaClient
+from .retention import Retention
 from .snapshot_sending import SnapshotSender
 
 if TYPE_CHECKING:
@@ -50,6 +51,9 @@ class ReplicationManager:
         self.client = ReplicaClient(engine, reactor, log, tls, append_only.writer.commit)
         self.sender = SnapshotSender(engine, reactor, snapshots, children, log)
         self.client.loaded.append(append_only.restart_after_sync)
+        self._retention = Retention(engine, append_only, log) if engine.config.cluster_enabled else None
+        if self._retention is not None:
+            self.client.before_replacing = self._retention.before_full_sync
         self._synced = engine.replication.propagation.synced
         self._synced.on_progress = self._serve_waits_soon
         self._could_not_log = False
@@ -82,6 +86,8 @@ class ReplicationManager:
         """Until cancelled."""
         async with trio.open_nursery() as nursery:
             start_task(nursery, "Following the primary", self.client.run, vital=True)
+            if self._retention is not None:
+                start_task(nursery, "Deleting replaced data", self._retention.run)
             await repeat(TICK_SECONDS, self._tick)
 
     def _tick(self) -> None:
@@ -114,6 +120,8 @@ class ReplicationManager:
             yield b"repl-stream-db", b"%d" % replication.selected
             yield b"repl-id", history.id.encode()
             yield b"repl-offset", b"%d" % history.offset
+            if self._engine.config.cluster_enabled and history.second_offset > 0:
+                yield ANCESTOR_FIELD, b"%b:%d" % (history.id2.encode(), history.second_offset - 1)
         if self._engine.config.cluster_enabled and (written := replication.written()):
             yield WRITTEN_FIELD, b"%d" % written
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import socket
 import traceback
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from typing import Final
 
@@ -69,6 +69,7 @@ class ReplicaClient:
         self._same_history = False
         self._read_fault = ""  #: the last read error
         self._todo: deque[Effect] = deque()
+        self.before_replacing: Callable[[Mapping[bytes, bytes]], None] = lambda remarks: None  #: gets the AUX fields
         self.loaded: list[Callable[[], None]] = []  #: called when all data have been replaced
         self._unreachable: frozenset[tuple[str, int]] = frozenset()  #: set by DEBUG PARTITION
         self.may_dial: Callable[[], bool] = lambda: True  #: whether the primary's address is confirmed
@@ -394,10 +395,13 @@ class ReplicaClient:
             return
         try:
             await self._run_steps(link, intake.prove())
+            intake.accept()
+            self.before_replacing(intake.remarks)
             self._log("notice", "MASTER <-> REPLICA sync: Loading DB in memory")
             replication.replacing()
             await self._run_steps(link, intake.steps())
         except IntakeFault as fault:
+            self._end_intake()
             self._fail(link, f"Failed trying to load the MASTER synchronization DB: {fault}")
             return
         selected, written = (

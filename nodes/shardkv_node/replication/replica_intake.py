@@ -9,19 +9,21 @@ in at the end. Any other only checks the snapshot, and then loads it from a file
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Future
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from typing import BinaryIO, Final
 
+from shardkv.cluster.migration import slot_state
 from shardkv.engine.engine import Engine
 from shardkv.keyspace.database import Database
 from shardkv.persist.loading import LoadProgress
 from shardkv.persist.rdb.faults import RdbFault, missing_database
 from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.proof import RdbProof
+from shardkv.values.corruption import Malformed
 
 from .. import platforms
 from ..disk.background import POLL_SECONDS, start_thread
@@ -39,7 +41,7 @@ class IntakeFault(Exception):
 
 
 class Intake:
-    """One snapshot: ``take`` for each chunk, then ``prove``, ``steps`` and in any case ``close``."""
+    """One snapshot: ``take`` for each chunk, then ``prove``, ``accept``, ``steps`` and in any case ``close``."""
 
     def __init__(
         self, engine: Engine, size: int | None, log: Callable[[str, str], None], *, same_history: bool
@@ -57,6 +59,7 @@ class Intake:
         self._parser.reader.verifies = True
         self._progress = LoadProgress(clock.unix_ms() // 1000, size or 0)
         self._is_loading = False  #: clients get LOADING
+        self._is_partial = False  #: the databases have only a part of the snapshot
         self._file: TempFile | None = None
         self._path: Path | None = None  #: where the file is kept as the node's own snapshot
         self._unsynced_bytes = 0
@@ -106,6 +109,7 @@ class Intake:
 
     def take(self, data: bytes) -> None:
         """Store and parse a chunk. Raises IntakeFault."""
+        knew_source = slot_state.FIELD in self.remarks
         with self._reporting("written to"):
             if self._file is not None:
                 self._file.write(data)
@@ -115,6 +119,8 @@ class Intake:
             if not self._parser.done:
                 self._parser.feed(data)
         self._progress.loaded = self.loader.offset
+        if not knew_source and slot_state.FIELD in self.remarks:
+            self._check_source()  # That spares the rest of the transfer.
 
     def _advance_sync(self) -> bool:
         """Start an fsync in a thread, if none is running and the file needs one. Returns whether one is running."""
@@ -152,7 +158,31 @@ class Intake:
                 raise RdbFault(parser.offset, missing_database(engine.config, selected))
             while self._advance_sync():
                 yield POLL_SECONDS
-            restore_definitions(engine, parser)
+
+    @property
+    def remarks(self) -> Mapping[bytes, bytes]:
+        """The AUX fields that have arrived."""
+        return self._parser.remarks
+
+    def accept(self) -> None:
+        """Take the last steps that can refuse the snapshot. Nothing may be awaited between this and ``steps``. On
+        IntakeFault nothing has changed."""
+        self._check_source()
+        with self._reporting("read from"):
+            restore_definitions(self._engine, self._parser, only_functions=True)
+
+    def _check_source(self) -> None:
+        """A replica in a cluster keeps data that are better than the snapshot's (``cluster/failover/copies.py``)."""
+        cluster, packed = self._engine.sharding.cluster, self.remarks.get(slot_state.FIELD)
+        if cluster is None:
+            return
+        try:
+            reason = cluster.why_keep_copy(None if packed is None else slot_state.SlotState.unpack(packed))
+        except Malformed as malformed:
+            raise IntakeFault(f"the snapshot cannot be loaded: {malformed}") from None
+        self._engine.replication.sync_refusal = reason if cluster.machine.view.me.is_replica else ""
+        if reason:
+            raise IntakeFault(f"this node keeps its data, because {reason}")
 
     def _open_file(self) -> BinaryIO:
         assert self._file is not None
@@ -170,6 +200,8 @@ class Intake:
 
     def _swap(self) -> None:
         keys = self._engine.keys
+        with self._reporting("read from"):
+            restore_definitions(self._engine, self.loader)
         keys.empty()
         self._begin_loading()  # ``close`` ends it before a client is served
         while self._aside:
@@ -182,13 +214,11 @@ class Intake:
         progress = self._progress = LoadProgress(clock.unix_ms() // 1000, size_of(file))
         engine.keys.empty()
         self._begin_loading()
-        try:
-            for progress.loaded in feed_steps(file, self.loader):
-                yield None
-            restore_definitions(engine, self.loader)
-        except (RdbFault, OSError):
-            engine.keys.empty()  # a partial data set must not be served
-            raise
+        self._is_partial = True
+        for progress.loaded in feed_steps(file, self.loader):
+            yield None
+        restore_definitions(engine, self.loader)
+        self._is_partial = False
 
     def _keep_file(self) -> None:
         """Keep the file as the node's snapshot, if it needs one. On failure the data is still in memory."""
@@ -204,6 +234,8 @@ class Intake:
 
     def close(self) -> None:
         """Clean up after success or failure."""
+        if self._is_partial:
+            self._engine.keys.empty()  # a partial data set must not be served or saved
         for database in self._aside.values():
             database.clear()  # frees it in the background
         if self._file is not None:

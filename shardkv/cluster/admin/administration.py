@@ -6,7 +6,6 @@ A refusal is a ``ReplyError`` raised before anything has changed.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 from ipaddress import ip_address
 from typing import TYPE_CHECKING, Any, Final
 
@@ -18,6 +17,8 @@ from ..effects import Persist
 from ..failover.manual_failover import fail_over
 from ..failover.resignation import resign
 from ..liveness.gossip import ban, lift_bans
+from ..membership.given_up import give_up
+from ..membership.identity import keeps_records, take_new_id
 from ..migration.handover import doubt_slots, give_slots, keep_slot, offer_slots, withdraw_slots
 from ..migration.losses import follow_if_emptied, keep
 from ..migration.slot_claims import announce, announce_soon, bump_without_consensus
@@ -33,6 +34,7 @@ from ..orders import (
     FlushSlots,
     ForgetNode,
     GiveSlots,
+    GiveUpNode,
     MeetNode,
     NoteDiscovery,
     OfferSlots,
@@ -112,7 +114,7 @@ def _replicate(core: Core, order: Replicate) -> Reply:
         raise ReplyError("ERR Can't replicate myself")
     if primary.is_replica:
         raise ReplyError("ERR I can only replicate a master, not a replica.")
-    if me.is_primary and (me.slots or core.succession.taking or not order.empty):
+    if me.is_primary and (me.slots or core.succession.taking or not (order.empty or core.view.is_replaced(me))):
         raise ReplyError("ERR To set a master the node must be empty and without assigned slots.")
     core.follow(primary.id)
     return OK
@@ -122,6 +124,7 @@ def _reset(core: Core, order: ResetNode) -> Reply:
     me = core.view.me
     if me.is_primary and not order.empty:
         raise ReplyError("ERR CLUSTER RESET can't be called with master nodes containing keys")
+    needs_new_id = order.hard or keeps_records(core.view) or core.view.is_given_up
     if me.is_replica:
         core.follow(None)
     # Its data will diverge from its former shard's, so it needs a new shard id.
@@ -130,14 +133,14 @@ def _reset(core: Core, order: ResetNode) -> Reply:
     core.remove_nodes(list(core.peers))
     lift_bans(core)
     core.set_view(core.view.unassign(ALL_SLOTS).but(migrating={}, importing={}, offers=(), disowned=0))
-    core.set_view(core.view.but(voter_list=NO_LIST, holders={}), is_reset=True)
+    core.set_view(core.view.but(voter_list=NO_LIST, holders={}, given_up=frozenset()), is_reset=True)
     abandon_change(core)
     if order.hard:
-        fresh = replace(core.view.me, id=core.new_id(), shard_id=core.new_id(), config_epoch=0)
-        alone = core.view.but(myself=fresh.id, nodes={fresh.id: fresh}, current_epoch=0, last_vote_epoch=0)
-        core.set_view(alone, is_reset=True)
+        core.set_view(core.view.amend(me.id, config_epoch=0).but(current_epoch=0, last_vote_epoch=0), is_reset=True)
         core.election.forget_votes()
-        core.log("notice", f"Node hard reset, now I'm {fresh.id}")
+    if needs_new_id:
+        take_new_id(core)
+        core.log("notice", f"Node {'hard' if order.hard else 'soft'} reset, now I'm {core.view.myself}")
     core.set_view(core.view.but(leaders={}, open_votes={}).with_first_leaders())
     return OK
 
@@ -315,6 +318,7 @@ def _send_batch(core: Core, order: SendPublishBatch) -> Reply:
 _PERFORMERS: Final[dict[type, Callable[[Core, Any], Reply]]] = {
     MeetNode: _meet,
     ForgetNode: _forget,
+    GiveUpNode: give_up,
     Replicate: _replicate,
     Failover: fail_over,
     Resign: resign,

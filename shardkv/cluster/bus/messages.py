@@ -17,7 +17,7 @@ from ..quorum.in_sync import Copy, InSync
 from ..topology.nodes import Leader
 from ..voters.records import VoterList
 
-VERSION: Final = 9
+VERSION: Final = 10
 """The version of the bus, which rises when the messages change. ``handshake`` has the oldest supported one."""
 LEADERS_VERSION: Final = 9
 """The first version in which headers name the leader of their shard, which is that of shardkv 0.9.0."""
@@ -101,6 +101,8 @@ class Header:
     fence: int = 0
     """The least offset with which a replica may replace the sender (``migration/fencing.py``)."""
     metrics_port: int = 0
+    given_up: int | None = None
+    """A checksum of the IDs that the sender has given up (``given_up.py``). Versions before 0.10.0 do not send it."""
 
 
 @dataclass(slots=True)
@@ -386,6 +388,14 @@ class Duplicate:
 
 
 @dataclass(frozen=True, slots=True)
+class GivenUp:
+    """The cluster has continued without these nodes. The receiver may be one of them."""
+
+    header: Header
+    nodes: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class WithdrawOffer:
     """Asks the primary of a migration's target shard to make an offer void, unless it has taken ``slots`` (a bitmap as
     in ``Header``)."""
@@ -438,6 +448,7 @@ Message: TypeAlias = (
     | WithdrawOffer
     | OfferOutcome
     | PublishBatch
+    | GivenUp
 )
 
 MESSAGES: Final[dict[int, type[Message]]] = {
@@ -467,6 +478,7 @@ MESSAGES: Final[dict[int, type[Message]]] = {
     86: WithdrawOffer,
     87: OfferOutcome,
     88: PublishBatch,
+    96: GivenUp,
 }
 """Types by code. Up to 10 the codes are Redis's (9, MODULE, is not used here); none ever changes its meaning."""
 
@@ -499,6 +511,7 @@ COUNTER_NAMES: Final[dict[type, str]] = {
     WithdrawOffer: "withdraw-req",
     OfferOutcome: "withdraw-ack",
     PublishBatch: "publish-batch",
+    GivenUp: "given-up",
 }
 """The names under which CLUSTER INFO counts messages, in its order."""
 
@@ -512,7 +525,8 @@ def count_published(message: Published) -> int:
 
 def needs_current_offset(message: Message) -> bool:
     """Whether the receiver must bring its replication offset up to date before it handles a message. A replica whose
-    primary has stepped aside pings the other replicas to learn their offsets, and its pings carry FORCEACK."""
+    primary has stepped aside pings the other replicas to learn their offsets, and its pings carry FORCEACK. A
+    primary that is UNCONFIRMED may be comparing its data with the receiver's."""
     if isinstance(message, Ping):
-        return bool(message.header.mflags & FORCEACK)
+        return bool(message.header.mflags & (FORCEACK | UNCONFIRMED))
     return isinstance(message, OffsetRequest | OffsetReply)

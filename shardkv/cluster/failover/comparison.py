@@ -9,6 +9,8 @@ If the shard has an in-sync set (``quorum/durability.py``), the decision never r
 that has not restarted has all acknowledged writes, so it wins. If all members have restarted, the primary waits until
 each of them has reported the ``Position`` of its data, however long that takes. Replicas outside the set are included
 only if they answer within a node timeout, and so are all replicas of a shard without a set.
+
+Keys without a position rank last, unless the operator has restored them with ``preload-file``.
 """
 
 from __future__ import annotations
@@ -34,16 +36,26 @@ if TYPE_CHECKING:
 def compare(core: Core) -> None:
     """Begin, advance or end the comparison."""
     core.comparison.due = inf
+    has_forgotten_replicas = _finds_forgotten_replicas(core)
     if not core.needs_lease:
         if core.comparison.pending:
             _end(core)
         if core.view.my_shard_primary.flags & FAIL and _is_unproven(core):
             _compare_without_primary(core)
         return
-    if not core.comparison.pending and _is_unproven(core):
+    if not core.comparison.pending and (has_forgotten_replicas or _is_unproven(core)):
         core.comparison = Comparison(core.now, pending=True, electable_since=core.now)
     if core.comparison.pending:
         _compare_as_primary(core)
+
+
+def _finds_forgotten_replicas(core: Core) -> bool:
+    """Whether the first replicas of which this node hears have data of its shard already. Its disk is then from before
+    they joined, and it had no reason to compare at its start."""
+    if not (core.comparison.is_alone and core.view.shard_mates):
+        return False
+    core.comparison.is_alone = False
+    return any(_position(core.peers[node.id]).term for node in core.view.shard_mates)
 
 
 def _is_unproven(core: Core) -> bool:
@@ -195,11 +207,17 @@ def _has_more(core: Core, peer: Peer) -> bool:
     unknown = not (mine.offset and peer.announced.position is not None and peer.announced.position.offset)
     if unknown and noted is not None and noted.names(peer.id) and not noted.names(core.view.myself):
         return bool(peer.announced.keys)  # there is nothing to compare, and only that copy was in sync
-    if not core.data.loading and _has_keys(core) and not mine.offset:
-        return False  # a backup, or the AOF of a version before 0.5.0
+    if not core.data.loading and _has_keys(core) and not mine.offset and _outranks(core, peer):
+        return False
     if peer.announced.position is None:  # a version before 0.5.0, whose offset also counts pings
         return bool(peer.announced.keys) and peer.announced.offset > max(core.data.offset, mine.offset)
     return bool(peer.announced.keys or core.data.keys) and peer.announced.position.is_ahead_of(mine)
+
+
+def _outranks(core: Core, peer: Peer) -> bool:
+    """Whether this node's keys win although they have no position. Against a replica without keys that erases nothing,
+    so an operator can still fill an empty cluster from snapshots."""
+    return core.data.is_restored or not peer.announced.keys
 
 
 def _step_aside(core: Core, peer: Peer) -> None:

@@ -116,6 +116,9 @@ def _needs_failover(core: Core, me: Node, primary: Node) -> bool:
         return False
     if not primary.slots and core.has_older_electors(me.shard_id):
         return False
+    if core.data.is_discarded:
+        _complain(core, "a full sync has discarded my data, and has not ended.")
+        return False
     if may_stand(core):
         return True
     _complain(core, "my copy is not in the in-sync set. CLUSTER FAILOVER TAKEOVER takes over, but can lose writes.")

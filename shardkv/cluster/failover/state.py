@@ -169,6 +169,12 @@ class Comparison:
     ask_at: float = 0.0
     insist_at: float = 0.0
     due: float = inf
+    is_alone: bool = False
+    """This node has known no other node of its shard since its start."""
+
+    def forget_victory(self) -> None:
+        """The data that have won the comparison are gone."""
+        self.won = None
 
     def record_copy(self, node: NodeId, copy_id: str, asked_at: float) -> None:
         """A node has told the ID of its copy, in answer to a question that was sent at that time."""

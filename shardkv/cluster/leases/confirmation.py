@@ -16,6 +16,7 @@ from .write_lease import leased_until
 if TYPE_CHECKING:
     from ..core import Core
 
+GIVEN_UP = "the cluster has given this node up"
 NO_LEASE = "most voters have not confirmed that it is the primary"
 NO_LEADERSHIP = "no majority of nodes agrees which copies are in sync"
 
@@ -23,6 +24,8 @@ NO_LEADERSHIP = "no majority of nodes agrees which copies are in sync"
 def why_unconfirmed(core: Core, now: float) -> str:
     """Return why this node may not decide for its shard now, or an empty string if it may."""
     view, lead = core.view, core.leadership
+    if view.is_given_up:
+        return GIVEN_UP
     if view.me.is_replica or view.is_replaced(view.me):
         return "another node leads its shard"
     if core.data.loading:

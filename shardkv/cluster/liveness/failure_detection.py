@@ -192,7 +192,7 @@ def assess(core: Core) -> None:
 def _in_minority(core: Core) -> bool:
     """Whether most voters are unreachable or may consider this node failed. Schedules the next check."""
     view, now = core.view, core.now
-    reachable = len(view.reachable_voters())
+    reachable = 0 if view.is_given_up else len(view.reachable_voters())
     if not core.needs_lease:
         return reachable < view.quorum
     until = accepts_requests_until(core)

@@ -54,7 +54,7 @@ def keep(core: Core, filled: int) -> None:
     """Keep the keys of lost slots, because the new owners may lack them."""
     view = core.view
     kept = filled & view.assigned & ~(view.me.slots | bitmap_of(view.importing))
-    if not kept or view.me.is_replica:
+    if not kept or view.me.is_replica or view.is_replaced(view.me):
         return
     sources = {slot: owner for slot in slots_of(kept) if (owner := view.owners[slot]) is not None}
     for owner in dict.fromkeys(sources.values()):

@@ -55,6 +55,12 @@ def leads(core: Core) -> bool:
     return not (core.settings.quorum and core.needs_lease) or bool(core.leadership.term)
 
 
+def stop_leading(core: Core) -> None:
+    """Give up the leadership, or the request for it, because the copy that has asked for it is gone."""
+    _resign(core, 0.0)
+    core.leadership.followed_term = 0
+
+
 def take_over(core: Core) -> None:
     """Record that the operator has promoted this node regardless of its data."""
     _resign(core, core.now)

@@ -12,6 +12,8 @@ leader of its sender's shard, a pong corrects a header that is out of date, and 
 4. The offset of a copy counts only in the shard whose data it has (``Core.record_progress``). Nor does a node take
    an in-sync set along into another shard (``Core.left_shard_at``).
 5. A node deletes a slot's keys, or gets a full sync, only on the word of a confirmed leader (``confirmation.py``).
+   The replica also checks the snapshot itself (``failover/copies.py``).
+6. A leader that has forgotten that it leads has failed, even if it answers (``membership/rollbacks.py``).
 
 ``tests/model/handover.pml`` states the first two rules for a model checker.
 """
@@ -71,11 +73,21 @@ def receive_correction(core: Core, sender: Node, pong: Pong) -> None:
         shard, leader = pong.later_leader
         if shard == core.view.me.shard_id and valid_leader(leader, pong.header.current_epoch):
             learn_leader(core, shard, leader)
+            _learn_of_forgotten_successor(core, leader)
     elif has_left(core, sender):
         primary = core.view.successor_of(sender)
         if primary.is_primary and primary.id != core.view.myself:
             core.log("notice", f"{sender.id} has left this shard. Reconfiguring myself as a replica of {primary.id}")
             core.follow(primary.id)
+
+
+def _learn_of_forgotten_successor(core: Core, leader: Leader) -> None:
+    """A primary's successor may have given all slots away and left the cluster. The keys here are out of date all the
+    same, so they must not count as those of an interrupted migration (``losses.py``)."""
+    view, me = core.view, core.view.me
+    if leader.node not in view.nodes and me.is_primary and not me.slots and leader.epoch > view.elected_in(me.shard_id):
+        core.log("warning", f"This primary was replaced by {leader.node}, which it does not know.")
+        core.set_view(view.led_by(me.shard_id, leader).but(importing={}))
 
 
 def has_left(core: Core, node: Node) -> bool:

@@ -8,6 +8,7 @@ of shardkv's own follow if they are not empty:
 - ``inSync SHARD:term,LEADER,term,LEADER,number/NODE=copy_id/NODE=copy_id;SHARD...``
 - ``voters epoch,step/ID/ID``, ``acceptors N``, ``leaseHolders SHARD:epoch,ID;SHARD...`` and ``longestLeaseMs N``
 - ``leader:SHARD:ID epoch`` and ``openVote:SHARD epoch``, once for each shard
+- ``givenUp:ID 1``, once for each such node
 - ``newborn 1``
 
 Redis skips the vars that it does not know. shardkv skips an unknown var only if its value is a number. So versions
@@ -63,6 +64,7 @@ _HOLDERS = "leaseHolders"
 _UNCERTAIN = "uncertainSlots:"
 _LEADER = "leader"
 _OPEN_VOTE = "openVote"
+_GIVEN_UP = "givenUp"
 
 
 class NodesConfFault(Exception):
@@ -103,6 +105,7 @@ def dump(view: ClusterView, liveness: Mapping[NodeId, Liveness] | None = None) -
     extra_vars += "".join(f" {_LEADER}:{shard}:{node} {epoch}" for shard, (epoch, node) in view.leaders.items())
     extra_vars += "".join(f" {_OPEN_VOTE}:{shard} {epoch}" for shard, epoch in view.open_votes.items())
     extra_vars += f" {_UNCERTAIN}{_ranges_text(view.uncertain)} 1" if view.uncertain else ""
+    extra_vars += "".join(f" {_GIVEN_UP}:{node} 1" for node in sorted(view.given_up))
     extra_vars += f" {_NEWBORN} 1" if view.newborn else ""
     lines.append(f"vars currentEpoch {view.current_epoch} lastVoteEpoch {view.last_vote_epoch}{extra_vars}")
     return "\n".join(lines) + "\n"
@@ -304,6 +307,7 @@ class _Reader:
             uncertain=_parse_slots(uncertain.removeprefix(_UNCERTAIN)),
             leaders=leaders,
             open_votes=open_votes,
+            given_up=frozenset(node for (node,), _ in _vars_of(self.epochs, _GIVEN_UP, 1)),
         )
 
 

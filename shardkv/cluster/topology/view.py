@@ -62,6 +62,7 @@ class ClusterView:
     - ``uncertain``: slots that their owner in this view has not claimed with certainty (``slot_claims.py``).
     - ``leaders``: who leads each shard (``leaders.py``).
     - ``open_votes``: the epoch of this node's last vote in each shard, until it knows a leader as late as that.
+    - ``given_up``: the nodes that must never join again (``given_up.py``).
     - ``longest_lease_ms``: the length of the longest lease that this node has promised (``promises.py``).
     - ``voter_list``, ``holders``: who counts for a majority, and whom this node last backed in each shard."""
 
@@ -87,6 +88,7 @@ class ClusterView:
     uncertain: int = 0
     leaders: Mapping[str, Leader] = field(default_factory=dict)
     open_votes: Mapping[str, int] = field(default_factory=dict)
+    given_up: frozenset[NodeId] = frozenset()
 
     @classmethod
     def alone(cls, node: Node) -> ClusterView:
@@ -146,6 +148,11 @@ class ClusterView:
     def is_acceptor(self) -> bool:
         """Whether this node's records of in-sync sets count (``voters/acceptors.py``)."""
         return self.voter_list.acceptors != VOTERS or self.myself in self.voter_list.ids
+
+    @property
+    def is_given_up(self) -> bool:
+        """Whether the cluster has continued without this node."""
+        return self.myself in self.given_up
 
     def votes(self, node: Node) -> bool:
         """Whether a node counts for majorities: it is on the voter list, or without one, a primary with slots."""
@@ -317,8 +324,8 @@ class ClusterView:
         votes = {each: epoch for each, epoch in self.open_votes.items() if each != shard or epoch > leader.epoch}
         current = max(self.current_epoch, leader.epoch)
         view = self.but(leaders={**self.leaders, shard: leader}, open_votes=votes, current_epoch=current)
-        heir = self.nodes[leader.node]
-        if heir.shard_id != shard or heir.id == self.myself:
+        heir = self.nodes.get(leader.node)
+        if heir is None or heir.shard_id != shard or heir.id == self.myself:
             return view
         view = view.promote(heir.id)
         for former in self.nodes.values():
@@ -435,7 +442,7 @@ class ClusterView:
             return True
         if (self.taken, self.offers, self.longest_lease_ms) != (other.taken, other.offers, other.longest_lease_ms):
             return True
-        if self.strays | self.disowned != other.strays | other.disowned:
+        if self.strays | self.disowned != other.strays | other.disowned or self.given_up != other.given_up:
             return True
         if (self._awaited_sets, self.voter_list, self.holders) != (
             other._awaited_sets,
@@ -475,12 +482,14 @@ class ClusterView:
 
     def promises_beyond(self, other: ClusterView) -> bool:
         """Whether this view has a commitment that ``other`` lacks: a vote, an epoch, slots, a role, stray or offered
-        slots, a shard's leader, voters or a lease holder. Other changes can be relearned from peers after a crash."""
+        slots, a shard's leader, voters, a lease holder or a given-up node. Other changes can be relearned from peers
+        after a crash."""
         me, before = self.me, other.me
         arriving = self.strays & ~(other.strays | before.slots)
         return (
             self.last_vote_epoch != other.last_vote_epoch
             or self.open_votes != other.open_votes
+            or self.given_up != other.given_up
             or self.leaders.get(me.shard_id) != other.leaders.get(me.shard_id)
             or self.longest_lease_ms > other.longest_lease_ms
             or (self.voter_list, self.holders) != (other.voter_list, other.holders)

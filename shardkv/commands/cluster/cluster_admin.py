@@ -210,6 +210,12 @@ def _forget_voter(ctx: Context, node: str) -> Reply:
     return pending
 
 
+@command("CLUSTER GIVEUP", value("node-id"), flags=_ADMIN, group="cluster", since="8.10.0")
+def cluster_giveup(ctx: Context, node: bytes) -> Reply:
+    """Makes all nodes ignore a lost node for good. If it returns, it stops serving. CLUSTER FORGET removes it."""
+    return _order(ctx, orders.GiveUpNode(_text(node)))
+
+
 @command("CLUSTER REPLICATE", value("node-id"), flags=_ADMIN, group="cluster", since="3.0.0")
 def cluster_replicate(ctx: Context, node: bytes) -> Reply:
     """Makes this node a replica of a primary."""
@@ -221,11 +227,17 @@ def cluster_replicate(ctx: Context, node: bytes) -> Reply:
 def cluster_resync(ctx: Context) -> Reply:
     """Makes this replica replace its data with its primary's, by a full sync."""
     cluster_port(ctx)
-    if not ctx.replication.linked:  # without a primary its data may be the best that are left
+    replication = ctx.replication
+    # Without a primary its data may be the best that are left.
+    is_refusing = replication.sync_refusal and not cluster_port(ctx).machine.has_rolled_back_primary
+    if not (replication.linked or is_refusing):
         raise ReplyError("ERR This node is not a replica that is connected to its primary")
     ctx.world.log("notice", f"Full sync requested by {ctx.session.address}")
-    ctx.replication.mark_diverged()
-    ctx.replication.downstream.transport.break_link()
+    replication.mark_diverged()
+    if is_refusing and replication.address is not None:
+        replication.replicate_from(*replication.address)  # The next attempt could be a minute away.
+    else:
+        replication.downstream.transport.break_link()
     return OK
 
 

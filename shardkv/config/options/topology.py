@@ -355,6 +355,12 @@ class Cluster(Table, title="cluster"):
         "Maximum staleness of replica reads, in milliseconds. A replica that lags more redirects reads to its "
         "primary, or refuses them on its replica port. 0: no limit.",
     )
+    cluster_replaced_data_ttl = Option(
+        Integer(0),
+        86400,
+        "For how many seconds a node keeps its AOF or snapshot in replaced-data, after a full sync has replaced data "
+        "of which its primary may lack some. 0: it keeps none.",
+    )
     cluster_replicas = Option(
         Integer(0),
         0,

@@ -31,6 +31,7 @@ class RdbProof:
         self.reader = RdbReader(config, size, keep=checked, take=take)
         self.libraries: list[bytes] = []  #: sources of functions
         self.module_data: list[ModuleAux] = []
+        self.remarks: dict[bytes, bytes] = {}  #: the AUX fields
         self.has_skipped = False  #: it had no checksum after all, so its streams are not proven
 
     @property
@@ -51,6 +52,8 @@ class RdbProof:
                     self._demand(index)
                 case Aux(b"repl-stream-db", text) if text.isdigit():
                     self._demand(int(text[:20]))
+                case Aux(name, text):
+                    self.remarks[name] = text
                 case ModuleAux():
                     self.module_data.append(event)
                 case Library(code):

@@ -86,6 +86,8 @@ class Synchronizing:
         if missing is None:
             if cluster is not None and replica.follows and (reason := cluster.why_unconfirmed):
                 raise ReplyError(f"NOMASTERLINK This node may not replace a replica's data now: {reason}")
+            if cluster is not None and replica.follows and cluster.machine.is_alone:
+                raise ReplyError("NOMASTERLINK This node knows no other node of its shard yet")
             if replication_id not in (None, "?"):
                 self.refused += 1
                 self._world.log("notice", f"Partial resynchronization not accepted: {replication_id}:{offset}")

@@ -6,7 +6,8 @@ Sockets, files and forks belong to the ``Transport``. An embedded engine has non
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from pathlib import PurePath
 from typing import TYPE_CHECKING, Final
 
 from ...acl.node_login import login_of
@@ -96,6 +97,10 @@ class Replication:
         self.loaded: int | None = None  #: ``written`` of a primary that has yet to serve
         self._restarted_at: ResumePoint | None = None  #: of the loaded data, until this node follows a primary
         self.copy_id = downstream.new_id()  #: identifies this node's copy of the data (``cluster.quorum.in_sync``)
+        self.is_preloaded = bool(config.preload_file)  #: that copy began with ``preload-file``
+        self.is_replacing = False  #: a full sync has discarded the last copy, and has not brought a new one
+        self.sync_refusal = ""  #: why this replica has refused the last snapshot of its primary
+        self.replaced_data: Collection[PurePath] = ()  #: the folders with the files from before a full sync
         #: by client of this replica: the name of its comparison, and the answers that it has yet to fetch
         self.comparisons: dict[Session, tuple[bytes, list[bytes]]] = {}
         self.failover = Failover(
@@ -182,7 +187,7 @@ class Replication:
                 self.history.keep(self._config.repl_backlog_size)
         if self.loaded is not None:
             self.history.written, self.loaded = self.loaded, None
-        self.address, self.sibling = (host, port), sibling
+        self.address, self.sibling, self.sync_refusal = (host, port), sibling, ""
         self._readiness.set_replica(True)
         self._remember(self.address)
         self.downstream.listen()
@@ -221,7 +226,7 @@ class Replication:
         """Become a primary, with a new replication ID that continues the old history."""
         if self.address is None:
             return
-        self.address, self.sibling = None, ""
+        self.address, self.sibling, self.sync_refusal, self.is_replacing = None, "", "", False
         self._remember(None)
         self.link = None
         if self.feed_in is not None:
@@ -310,25 +315,31 @@ class Replication:
             self.loaded = None
         return self.history.written
 
-    def replacing(self) -> None:
-        """Disconnect the sub-replicas before all data are replaced. A FAILOVER has succeeded by then."""
-        self.failover.succeeded()
-        self.copy_id = self.downstream.new_id()
+    def discard_copy(self) -> None:
+        """End this node's copy, whatever the reason. Call this before the data change: the cluster must no longer count
+        on them, and no replica may continue from them."""
+        self.copy_id, self.is_preloaded, self.loaded, self.sync_refusal = self.downstream.new_id(), False, None, ""
         self.history.known, self.history.written = False, 0
         self.downstream.disconnect_replicas()
+        if self._sharding.cluster is not None:
+            self._sharding.cluster.copy_changed()
+
+    def replacing(self) -> None:
+        """A full sync is about to replace all data. A FAILOVER has succeeded by then."""
+        self.failover.succeeded()
+        self.is_replacing = True
+        self.discard_copy()
 
     def mark_diverged(self) -> None:
         """The data have diverged from the primary's: rule out partial resynchronization in both directions."""
-        self.copy_id = self.downstream.new_id()
         self.history.end(self.downstream.new_id())
-        self.history.known, self.history.written = False, 0
-        self.downstream.disconnect_replicas()
+        self.discard_copy()
 
     def replaced(self, replication_id: str, offset: int, selected: int, written: int = 0) -> None:
         """The primary's snapshot has been loaded."""
         name = replication_id or self.downstream.new_id()
         self.history.replace(name, offset, self._config.repl_backlog_size, written)
-        self.history.known = bool(replication_id)
+        self.history.known, self.is_replacing = bool(replication_id), False
         if self.feed_in is not None:
             self.feed_in.restart()
             self.feed_in.session.db = self._keys.databases.open(selected)
@@ -336,6 +347,7 @@ class Replication:
 
     def online(self) -> None:
         """The link is up."""
+        self.sync_refusal = ""
         if self.feed_in is not None:
             self.feed_in.restart()
         self.announce_copy()

@@ -14,14 +14,17 @@ import click
 
 from tests.sim.lives.branches import BRANCHES
 from tests.sim.lives.life import Life
+from tests.sim.lives.small_life import SmallLife
 from tests.sim.voter_world import Violation
 
 REPLAYED_STEPS = 25
+#: The large lives get this share of the CPU time.
+LARGE_SHARE = 0.25
 
 
-def run(seed, *, with_logs):
-    """Return the branches that a life has reached, and whether it has failed."""
-    life, failure = Life(seed), ""
+def run(seed, *, is_small, with_logs):
+    """Return the world of a life, and whether it has failed."""
+    life, failure = (SmallLife if is_small else Life)(seed), ""
     try:
         life.live()
     except Violation as violation:
@@ -33,26 +36,31 @@ def run(seed, *, with_logs):
         print(life.world.shape, *(story if with_logs else story[-REPLAYED_STEPS:]), sep="\n")
     if failure:
         print(f"FAILED {seed} at {life.world.now - life.world.began:.2f} s: {failure}")
-        print(f'To replay it: make lives ARGS="--seed {seed} --replay"\n', flush=True)
-    return life.world.reached, bool(failure)
+        print(f'To replay it: make lives ARGS="--seed {seed}{" --small" * is_small} --replay"\n', flush=True)
+    return life.world, bool(failure)
 
 
 @click.command(help=__doc__)
 @click.option("--seed", type=int, default=lambda: secrets.randbelow(10**9), help="The first seed; by default random.")
 @click.option("--minutes", type=float, default=10.0, show_default=True)
 @click.option("--replay", is_flag=True, help="Run only one life, and print all that its nodes log.")
-def main(seed, minutes, replay):
+@click.option("--small", is_flag=True, help="Run only small lives.")
+def main(seed, minutes, replay, small):
     if replay:
-        sys.exit(run(seed, with_logs=True)[1])
+        sys.exit(run(seed, is_small=small, with_logs=True)[1])
     gc.set_threshold(100_000)
-    end, reached, failures = time.monotonic() + 60 * minutes, Counter(), 0
+    end, reached, faults, failures, large_seconds = time.monotonic() + 60 * minutes, Counter(), Counter(), 0, 0.0
     for last in count(seed):
-        branches, has_failed = run(last, with_logs=False)
-        reached, failures = reached + branches, failures + has_failed
+        began = time.process_time()
+        is_small = small or large_seconds > LARGE_SHARE * began
+        world, has_failed = run(last, is_small=is_small, with_logs=False)
+        large_seconds += 0 if is_small else time.process_time() - began
+        reached, faults, failures = reached + world.reached, faults + world.faults, failures + has_failed
         if time.monotonic() >= end:
             break
     for branch in BRANCHES:
         print(f"{reached[branch] or 'NEVER':>8}  {branch}")
+    print(f"{faults.total()} faults:", ", ".join(f"{number} {kind}" for kind, number in faults.most_common()))
     print(f"{last + 1 - seed} lives (seeds {seed} to {last}) in {time.process_time():.0f} s of CPU: {failures} failed")
     sys.exit(bool(failures))
 

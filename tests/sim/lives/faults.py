@@ -4,15 +4,29 @@ from __future__ import annotations
 
 from itertools import count, product
 
+from shardkv.cluster.orders import Failover
+
 NODE_FAULTS = ("crash", "crash", "crash", "freeze", "slow disk", "starve")
 NETWORK_FAULTS = ("cut", "cut", "mute", "deaf", "fray", "no stream", "lag", "lag")
+REPLICA_FAULTS = ("failover", "force", "late snapshot")
 
 
 class Faults:
-    """``places`` has the host of each member of the cluster."""
+    """``places`` has the host of each member of the cluster, and ``lengths`` are in node timeouts. With ``is_local``,
+    a fault strikes no more than one host."""
 
-    def __init__(self, world, dice, places):
+    def __init__(
+        self,
+        world,
+        dice,
+        places,
+        kinds=NODE_FAULTS + NETWORK_FAULTS,
+        *,
+        lengths=(0.02, 0.3, 1, 1, 2, 2, 4, 8),
+        is_local=False,
+    ):
         self.world, self.dice, self.places = world, dice, places
+        self._kinds, self._lengths, self._is_local = kinds, lengths, is_local
         self._cuts = {}  #: by fault, the senders and receivers between which nothing passes
         self._crashed = {}  #: by node, its fault
         self._numbers = count()
@@ -22,12 +36,13 @@ class Faults:
         dice, names = self.dice, list(self.places)
         first = near if near in names else dice.choice(names)
         host = [name for name in names if self.places[name] == self.places[first]]
-        victims = dice.choice([host, host, [first], [first], sorted({first, *dice.sample(names, 2)})])
-        timeouts = dice.choice([0.02, 0.3, 1, 1, 2, 2, 4, 8]) * dice.uniform(1, 1.5)
-        self._begin(dice.choice(NODE_FAULTS + NETWORK_FAULTS), victims, timeouts * self.world.shape.node_timeout)
+        several = [first] if self._is_local else sorted({first, *dice.sample(names, 2)})
+        victims = dice.choice([host, host, [first], [first], several])
+        timeouts = dice.choice(self._lengths) * dice.uniform(1, 1.5)
+        self._begin(dice.choice(self._kinds), victims, timeouts * self.world.shape.node_timeout)
 
     def ambush(self):
-        """Strike just as a node takes slots, gives them away, or changes its role."""
+        """Strike just as a node takes slots, gives them away, votes, or changes its role or its copy."""
 
         def on_milestone(name):
             if self.dice.random() < 0.4:
@@ -41,7 +56,7 @@ class Faults:
 
     def _begin(self, kind, victims, seconds):
         world, number = self.world, next(self._numbers)
-        world.note(f"{kind} {' '.join(victims)} for {seconds:.2f} s")
+        world.note_fault(kind, f"{' '.join(victims)} for {seconds:.2f} s")
         rest = [name for name in world.hosts if name not in victims]
         if kind == "fray":  # Only some of the other nodes are out of reach.
             rest = self.dice.sample(rest, len(rest) * 2 // 3)
@@ -59,6 +74,10 @@ class Faults:
                 world.freeze(name, seconds)
             elif kind == "no stream":
                 world.no_stream_until[name] = world.now + seconds
+            elif kind in ("failover", "force") and name in world.up():
+                world.tell(name, Failover(force=kind == "force"))
+            elif kind == "late snapshot":
+                world.send_snapshot(name, seconds)
             elif kind == "lag":
                 world.lags_until[name] = world.now + seconds
             elif kind == "slow disk":

@@ -71,7 +71,7 @@ class Life:
                 yield f"{name} does not replicate"
             if view.me.is_primary and any(node.is_primary for node in view.shard_mates):
                 yield f"the shard of {name} has two primaries"
-            if view.offers or view.taken or (view.importing and world.shape.quorum):
+            if view.offers or view.taken or ((view.importing or view.migrating) and world.shape.quorum):
                 yield f"{name} has not finished a handover"
 
     def _check_writes(self):

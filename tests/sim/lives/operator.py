@@ -9,14 +9,15 @@ from tests.sim.lives.world import MOST_NODES
 
 
 class Operator:
-    """``places`` has the host of each member of the cluster."""
+    """``places`` has the host of each member of the cluster. With ``by_key``, slots move key by key."""
 
-    def __init__(self, world, dice, places):
+    def __init__(self, world, dice, places, *, by_key=False):
         self.world, self.dice, self.places = world, dice, places
         self.homes = {name: world.shard_of(name) for name in places}  #: the shard in which each node belongs
         self.forgotten = []
         self.moves = {}  #: the running migrations, by slot
         self.is_working = False
+        self._by_key = by_key
         self._emptying = ""
         self._joining = {}  #: the new nodes, each with a node of the shard that it is to join
         self._keep_working()
@@ -29,8 +30,31 @@ class Operator:
         self.moves = {slot: task for slot, task in self.moves.items() if self.world.is_running(task)}
         for name in self._reachable():
             self._finish_changes(name)
+        if self._by_key and (self.moves or self._finish_open_slot()):
+            return
         if self.is_working and len(self.moves) < 2:
             self._move_a_slot()
+
+    def _finish_open_slot(self):
+        """Do what ``fix`` does once all nodes agree. Returns whether a slot may be open."""
+        world = self.world
+        if len(self._reachable()) < len(self.places) or not world.agreed():
+            return True
+        names = {world.id(name): name for name in self.places}
+        for name in (name for name in self.places if world.view(name).me.is_primary):
+            view = world.view(name)
+            moves = [(slot, name, names.get(target)) for slot, target in view.migrating.items()]
+            for slot, source, target in moves + [(slot, names.get(view.holder(slot)), name) for slot in view.importing]:
+                if source and target:
+                    self._start_move(slot, source, target)
+                return True
+        return False
+
+    def _start_move(self, key, source, target):
+        world = self.world
+        world.diary.append((world.now, source, f"is told to move slot {key} to {target}"))
+        self.moves[key] = (world.move_keys if self._by_key else world.move_atomically)(key, source, target)
+        world.start(self.moves[key])
 
     def _move_a_slot(self):
         world, dice = self.world, self.dice
@@ -43,12 +67,13 @@ class Operator:
             )
             target = dice.choice(targets)
             if world.shard_of(source) != world.shard_of(target) and self._has_replicas(target):
-                world.diary.append((world.now, source, f"is told to move slot {key} to {target}"))
-                self.moves[key] = world.move_atomically(key, source, target)
-                world.start(self.moves[key])
+                self._start_move(key, source, target)
 
     def _has_replicas(self, name):
-        return len(self.world.view(name).shard_mates) >= self.world.shape.min_replicas
+        """A node that was reset is in a shard of its own, which gets no slots."""
+        world = self.world
+        is_planned = world.shard_of(name) in self.homes.values()
+        return is_planned and len(world.view(name).shard_mates) >= world.shape.min_replicas
 
     def change_something(self):
         if names := [name for name in self._reachable() if name not in self._joining]:

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import count
 from math import inf
 from random import Random
 
 from shardkv.cluster.bus.messages import needs_current_offset
-from shardkv.cluster.effects import CountKeys, Follow
+from shardkv.cluster.effects import CountKeys, Fetch, Follow
 from shardkv.cluster.events import Received
 from shardkv.cluster.leases.write_lease import leased_until
 from shardkv.cluster.orders import AddSlots, Replicate, SetConfigEpoch
-from shardkv.cluster.topology.nodes import SLOTS, slots_of
+from shardkv.cluster.topology.nodes import SLOTS, bitmap_of, slots_of
 from shardkv.errors import ReplyError
 from tests.sim.durable_world import STEP
 from tests.sim.lives.branches import branches_in
@@ -39,6 +39,7 @@ class Shape:
     allow_replica_migration: bool
     require_full_coverage: bool
     validity_factor: int
+    witnesses: int = 0
 
     @classmethod
     def draw(cls, dice: Random) -> Shape:
@@ -55,6 +56,23 @@ class Shape:
             validity_factor=dice.choice([0, 1, 1, 10]),
         )
 
+    @classmethod
+    def draw_small(cls, dice: Random) -> Shape:
+        shards, copies, witnesses = dice.choices(
+            [(1, 3, 0), (1, 2, 1), (2, 2, 0), (2, 3, 0), (3, 2, 0)], [20, 10, 5, 1, 1]
+        )[0]
+        quorum = dice.random() < 0.75
+        return replace(
+            cls.draw(dice),
+            shards=shards,
+            copies=copies,
+            witnesses=witnesses,
+            has_voters=shards < 3,
+            quorum=quorum,
+            min_replicas=int(quorum and dice.random() < 0.7),
+            node_timeout=dice.choice([1.0, 1.0, 2.0]),
+        )
+
 
 class LivingWorld(MigratingWorld):
     """Key n is in slot n. The first shard also has all slots without a key, so only the others can be emptied."""
@@ -64,9 +82,10 @@ class LivingWorld(MigratingWorld):
         self.keys = list(range(shape.shards + 2))
         self.diary = []  #: the faults, the operator's commands and the nodes' logs, as (time, node or "", text)
         self.reached = Counter()
+        self.faults = Counter()  #: by kind
         self.excused = set()  #: the acknowledged writes that the default durability may lose
         self.dissolved = set()  #: the shards whose last primary has left them, because it had no slots
-        self.on_milestone = lambda name: None  #: called when a node's slots or role have changed
+        self.on_milestone = lambda name: None  #: called when a node's slots, role, vote or copy have changed
         self.no_stream_until = defaultdict(float)  #: by node, until when it can neither replicate nor be replicated
         self.lags_until = defaultdict(float)  #: by node, until when its links lose packets, which TCP sends again
         self._shard_of_key = {}
@@ -74,9 +93,11 @@ class LivingWorld(MigratingWorld):
         self._elected_at = {}  #: when each shard last had an election, and the winner
         self._served = defaultdict(lambda: (0, 0.0))
         self._report_at, self._values = defaultdict(float), count(1)
-        options = {name: value for name, value in vars(shape).items() if name not in ("shards", "copies", "has_voters")}
+        self._snapshots = {}  #: by replica, the snapshot that is on its way
+        layout = ("shards", "copies", "has_voters", "witnesses")
+        options = {name: value for name, value in vars(shape).items() if name not in layout}
         # With that barrier no replica moves to another shard just because that one has none.
-        super().__init__(shape.shards * shape.copies, seed, migration_barrier=MOST_NODES, **options)
+        super().__init__(shape.shards * shape.copies + shape.witnesses, seed, migration_barrier=MOST_NODES, **options)
         self.began = self.now
         self.heard = self._hear
 
@@ -92,7 +113,7 @@ class LivingWorld(MigratingWorld):
         for name in names[1:]:
             self.meet("n0", name)
         self.until(self.agreed, 120, "the cluster forms")
-        for index, name in enumerate(names[shards:]):
+        for index, name in enumerate(names[shards : shards * self.shape.copies]):
             self.order(name, Replicate(self.id(names[index % shards]), empty=True))
         places = {name: (index % shards + index // shards) % 3 for index, name in enumerate(names)}
         if self.shape.has_voters:
@@ -119,6 +140,10 @@ class LivingWorld(MigratingWorld):
     def note(self, text):
         self.diary.append((self.now, "", text))
 
+    def note_fault(self, kind, details):
+        self.faults[kind] += 1
+        self.note(f"{kind} {details}")
+
     def _hear(self, host, line):
         self.diary.append((self.now, host.name, line.text))
         self.reached.update(branches_in(line.text))
@@ -140,7 +165,11 @@ class LivingWorld(MigratingWorld):
     def _run_client(self):
         for name in self.up():
             for key in self._keys_of(self.view(name).me.slots):
-                self.ask(name, key, None if self.rng.random() < 0.25 else next(self._values))
+                value = None if self.rng.random() < 0.25 else next(self._values)
+                if key in self.view(name).migrating:
+                    self.start(self.client(name, key, value))
+                else:
+                    self.ask(name, key, value)
         self.after(CLIENT_SECONDS * self.rng.uniform(0.5, 1.5), self._run_client)
 
     def _keys_of(self, slots):
@@ -148,7 +177,7 @@ class LivingWorld(MigratingWorld):
 
     def _carry_out(self, host, life, operation, slow):
         is_paused = (host.name, operation.key) in self._in_transit and operation.value is not None
-        if self._serves(host, operation.key) and not is_paused:
+        if self._serves(host, operation.key) and not is_paused and operation.key not in host.routed.migrating:
             super()._carry_out(host, life, operation, slow)
 
     def _reply(self, host, reply):
@@ -187,6 +216,36 @@ class LivingWorld(MigratingWorld):
         if has_lost_writes and host.disk.me.is_primary:
             self._excuse_what_it_lacks(host.name)
 
+    def lose_keys(self, name):
+        """CLUSTER RESET empties a replica."""
+        self._discard_copy(self.hosts[name])
+        store = self.stores[name]
+        store.disk, store.logged_at, store.is_discarded = [], 0.0, False
+
+    def send_snapshot(self, name, seconds):
+        """A replica falls out of its primary's backlog. The end of the snapshot arrives after this time, or just as the
+        replica votes or asks for votes, whatever has happened to the primary by then."""
+        host, primary = self.hosts[name], self.hosts.get(self.stores[name].linked)
+        if (
+            host.machine
+            and primary
+            and primary.machine
+            and not primary.machine.why_unconfirmed(self.now + primary.skew)
+        ):
+            self.no_stream_until[name] = self.now + seconds
+            self._snapshots[name] = host.machine, self.stores[primary.name].state
+            self.after(seconds - STEP, self._receive_snapshot, host)
+
+    def _receive_snapshot(self, host):
+        receiver, state = self._snapshots.pop(host.name, (None, None))
+        if receiver is not None and receiver is host.machine and not self.is_frozen(host.name):
+            self._begin_full_sync(host, state)
+
+    def _discard_copy(self, host):
+        self.diary.append((self.now, host.name, "discards its copy"))
+        super()._discard_copy(host)
+        self.on_milestone(host.name)
+
     def _flow(self):
         by_id = {self.id(name): host for name, host in self.hosts.items()}
         for name, host in self.hosts.items():
@@ -202,6 +261,8 @@ class LivingWorld(MigratingWorld):
         if primary is not None and self.now < max(self.no_stream_until[host.name], self.no_stream_until[primary.name]):
             primary = None
         super()._replicate(host, primary)
+        if self.stores[host.name].linked:
+            self._snapshots.pop(host.name, None)
 
     def _carry(self, link, host, end, message, earliest):
         if self.now < max(self.lags_until[link.dialler], self.lags_until[link.acceptor]) and self.rng.random() < 0.2:
@@ -225,6 +286,8 @@ class LivingWorld(MigratingWorld):
         return reply
 
     def _perform(self, host, effect):
+        if isinstance(effect, Fetch) or (isinstance(effect, Follow) and effect.primary != host.following):
+            self._snapshots.pop(host.name, None)
         if isinstance(effect, CountKeys):
             host.keys = {key: self.values(host.name, key) for key in self._keys_of(~host.machine.view.strays)}
         elif effect == Follow(None):
@@ -235,11 +298,17 @@ class LivingWorld(MigratingWorld):
         if type(event) is Received and needs_current_offset(event.message):
             self._report_progress(host)
         before, records, state = host.machine.view.me, host.machine.view.in_sync, self.stores[host.name].state
+        last_vote, is_discarded = host.machine.view.last_vote_epoch, self.stores[host.name].is_discarded
         super()._handle(host, event)
         me = host.machine.view.me
+        if host.machine.view.last_vote_epoch != last_vote:
+            self.after(self.rng.random() * STEP, self._receive_snapshot, host)
+            self.on_milestone(host.name)
         if host.machine.view.in_sync is not records:
             self._check_records(host)
-        if me.is_primary and before.is_replica:
+        if me.is_primary and before.is_replica and me.shard_id == before.shard_id:
+            if is_discarded:
+                raise Violation(f"{host.name} is elected although it has discarded its copy")
             if state is not None and state.shard != me.shard_id:
                 raise Violation(f"{host.name} is elected with the data of another shard")
             self._elected_at[me.shard_id] = self.now, host.name
@@ -271,7 +340,7 @@ class LivingWorld(MigratingWorld):
             return 0, 0.0
         until = min(leased_until(host.machine._core), order.until) - host.skew
         is_stopped = order.refusal or order.copies is None or not host.paused_until <= self.now < until
-        return (0, 0.0) if is_stopped else (view.me.slots & ~view.doubted, until)
+        return (0, 0.0) if is_stopped else (view.me.slots & ~(view.doubted | bitmap_of(view.migrating)), until)
 
     def _check_single_server(self, host):
         had, until = self._served[host.name]

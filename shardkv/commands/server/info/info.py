@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from functools import lru_cache
-from typing import Final, TypeAlias
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 from ....acl.selector import Reason
 from ....cluster.proxy.reports import MERGED_SECTIONS, lacking
@@ -21,6 +21,9 @@ from .fields import Fields, two_decimals
 from .memory import memory
 from .persistence import persistence
 from .replication import replication
+
+if TYPE_CHECKING:
+    from ....cluster.machine import ClusterMachine
 
 Section: TypeAlias = "Callable[[Context, Facts], Fields]"
 
@@ -239,11 +242,26 @@ def _cluster(ctx: Context, facts: Facts) -> Fields:
         yield "shardkv_wanted_replicas", ctx.config.cluster_replicas
         yield "shardkv_host_change", " ".join(ctx.config.cluster_host_change.split())
         yield "shardkv_former_addresses", ",".join(map("=".join, ctx.sharding.former_addresses.items()))
+    if cluster is not None and _mode(ctx, facts) == "cluster":
+        yield from _stale_files(ctx, cluster.machine)
     if cluster is not None and ctx.config.endpoint_port:
         yield from cluster.endpoint_statistics()
     transactions = ctx.sharding.transactions
     if transactions is not None and (ctx.sharding.spanning or ctx.sharding.ledger):
         yield from transactions.statistics()
+
+
+def _stale_files(ctx: Context, machine: ClusterMachine) -> Fields:
+    """The fields about files that are out of date. Each is there only while it applies."""
+    view, replication = machine.view, ctx.replication
+    fields: dict[str, str | int] = {
+        "shardkv_given_up_nodes": ",".join(sorted(view.given_up)),
+        "shardkv_primary_rolled_back": int(machine.has_rolled_back_primary),
+        "shardkv_refuses_full_sync": int(bool(replication.sync_refusal)),
+        "shardkv_replaced_primary": int(view.me.is_primary and view.is_replaced(view.me)),
+        "shardkv_replaced_data": ",".join(f"{each.parent.name}/{each.name}" for each in replication.replaced_data),
+    }
+    return [(name, value) for name, value in fields.items() if value]
 
 
 def _keyspace(ctx: Context, facts: Facts) -> Fields:

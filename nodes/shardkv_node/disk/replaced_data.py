@@ -1,0 +1,99 @@
+"""Keeps a cluster node's AOF or snapshot aside before a full sync replaces data of which its source may lack some.
+
+Each such sync gets a folder in ``replaced-data``, which is named by the time in UTC. Its files are hard links, so they
+take space only once the node has written new ones. They are a last resort, and no error with them stops a sync.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from shardkv.config import Config
+
+from .background import start_thread
+from .durable_files import delete, sync_folder
+
+FOLDER: Final = "replaced-data"
+_NAME_FORMAT: Final = "%Y%m%dT%H%M%S.%f%z"
+#: Room for the writes until the next look at the disk, but at most a tenth of the disk.
+_SPARE_BYTES: Final = 256 << 20
+
+
+class ReplacedData:
+    """The kept folders of one node. Times are Unix seconds. ``log(level, text)`` writes a line."""
+
+    def __init__(self, config: Config, log: Callable[[str, str], None]) -> None:
+        self._config = config
+        self._log = log
+        self.folders: dict[Path, float] = {}  #: when each was made, the oldest first
+        with suppress(OSError):
+            for folder in sorted(self._home.iterdir()):
+                with suppress(ValueError):
+                    self.folders[folder] = datetime.strptime(folder.name, _NAME_FORMAT).timestamp()
+
+    @property
+    def _home(self) -> Path:
+        return Path(self._config.dir, FOLDER).absolute()
+
+    def keep(self, files: Sequence[Path], now: float) -> None:
+        """Link these files into a new folder."""
+        if not (files and self._config.cluster_replaced_data_ttl):
+            return
+        folder = self._home / datetime.fromtimestamp(now, UTC).strftime(_NAME_FORMAT.replace("%z", "Z"))
+        try:
+            folder.mkdir(parents=True)
+            for file in files:
+                os.link(file.resolve(), folder / file.name)
+        except OSError as error:
+            self._log("warning", f"The data that this full sync replaces cannot be kept in {folder}: {error.strerror}")
+            if not isinstance(error, FileExistsError):
+                shutil.rmtree(folder, ignore_errors=True)
+            return
+        self.folders[folder] = now
+        start_thread(partial(_sync_with_parents, folder))
+        self._log(
+            "warning",
+            f"The primary may lack some of the data that this full sync replaces. They are kept in {folder} for "
+            f"{self._config.cluster_replaced_data_ttl} seconds.",
+        )
+
+    def drop_due(self, now: float, needed_bytes: int, *, is_disk_full: bool) -> None:
+        """Delete the folders whose time is over, and one more if the node's own files may lack space. That is the
+        newest, because a later sync often replaces only what an earlier one has brought."""
+        for folder, made in list(self.folders.items()):
+            if not os.path.isdir(folder):
+                del self.folders[folder]
+            elif now >= made + self._config.cluster_replaced_data_ttl:
+                self._drop(folder, "notice", "cluster-replaced-data-ttl has passed")
+        if (newest := next(reversed(self.folders), None)) and (is_disk_full or _lacks_space(newest, needed_bytes)):
+            self._drop(newest, "warning", "the disk is short of space")
+
+    def _drop(self, folder: Path, level: str, reason: str) -> None:
+        del self.folders[folder]
+        self._log(level, f"Deleting the replaced data in {folder}, because {reason}.")
+        try:
+            for file in list(folder.iterdir()):
+                delete(file)
+            folder.rmdir()
+        except OSError as error:
+            self._log("warning", f"Could not remove {folder}: {error.strerror}")
+
+
+def _lacks_space(folder: Path, needed_bytes: int) -> bool:
+    try:
+        disk = shutil.disk_usage(folder)
+    except OSError:
+        return False
+    return disk.free < needed_bytes + min(_SPARE_BYTES, disk.total // 10)
+
+
+def _sync_with_parents(folder: Path) -> None:
+    for each in (folder, *folder.parents[:2]):
+        sync_folder(each)

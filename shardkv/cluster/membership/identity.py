@@ -1,0 +1,45 @@
+"""Ends a node's ID when the node has lost the records that the ID stands for.
+
+Other nodes count on a voter to remember its votes, its leases and the in-sync sets. One that has forgotten them could
+elect a stale copy. Under a new ID it has no vote, until a change of voters gives it one together with the records.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from ..bus.messages import Header
+from ..topology.view import ClusterView
+from .given_up import record_given_up
+
+if TYPE_CHECKING:
+    from ..core import Core
+
+
+def keeps_records(view: ClusterView) -> bool:
+    """Whether other nodes may rely on this one's records. During a change of voters, any node may be the next one."""
+    may_accept = view.is_acceptor or not view.voter_list.step
+    has_sets = len(view.nodes) > 1 and any(noted.copies for noted in view.in_sync.values())
+    return view.myself in view.voter_list.ids or (may_accept and has_sets)
+
+
+def take_new_id(core: Core) -> None:
+    """Give a node without peers or slots a new ID and a new shard."""
+    fresh = replace(core.view.me, id=core.new_id(), shard_id=core.new_id())
+    alone = core.view.but(myself=fresh.id, nodes={fresh.id: fresh}, leaders={})
+    core.set_view(alone.with_first_leaders(), is_reset=True)
+
+
+def check_own_records(core: Core, header: Header) -> None:
+    """Handle a ping that names this node as a voter, although it knows no other node. Its disk is then from before it
+    joined. If it has slots, it must not go on serving their old keys."""
+    view, voters = core.view, header.voters
+    if core.peers or voters is None or view.myself not in voters.ids or voters.epoch <= view.current_epoch:
+        return
+    core.log("warning", "This node is a voter of a cluster that it does not remember. Is its disk an older one?")
+    if view.me.slots:
+        record_given_up(core, [view.myself])
+    else:
+        take_new_id(core)
+        core.log("notice", f"It continues as a new node, now I'm {core.view.myself}")

@@ -1,0 +1,55 @@
+"""Recognizes a leader that has started from an older copy of its disk, and so has forgotten that it leads.
+
+Such a node answers pings, but as a replica, as a node of another shard, or under an earlier config epoch. If the other
+nodes believed it, its shard would lose its slots, or its replicas would follow it and lose their data. So they ignore
+it. It then fails like a silent primary, and they listen to it again once a replica has taken over.
+
+A node that has missed the news may take a leader for rolled back after it has left an emptied shard. That ends when the
+node hears from the new owners of the slots.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ..bus.messages import LEADERS_VERSION, Header
+from ..peers import Peer
+from ..topology.nodes import MASTER, Node, unpack_bitmap
+from ..topology.view import ClusterView
+
+if TYPE_CHECKING:
+    from ..core import Core
+
+
+def check_for_rollback(core: Core, peer: Peer, header: Header) -> None:
+    """Set ``peer.is_rolled_back`` by the peer's latest header."""
+    view, node, last = core.view, core.view.nodes[peer.id], peer.arrivals.applied_header
+    # A process forgets nothing while it runs, so one that has led has also stopped on purpose.
+    has_led = last is not None and last.process == header.process and _is_of_primary(last, node)
+    is_rolled_back = not has_led and _can_be_replaced(view, node) and _has_forgotten(view, node, header)
+    if is_rolled_back and not peer.is_rolled_back:
+        core.log(
+            "notice", f"Ignoring {peer.id}, which does not know that it leads its shard. Is its disk an older one?"
+        )
+    peer.is_rolled_back = is_rolled_back
+
+
+def _is_of_primary(header: Header, node: Node) -> bool:
+    """Whether the sender is a primary of the node's shard, with at least the node's config epoch."""
+    return bool(header.flags & MASTER) and header.shard_id == node.shard_id and header.config_epoch >= node.config_epoch
+
+
+def _can_be_replaced(view: ClusterView, node: Node) -> bool:
+    return node.is_primary and view.leader_of(node.shard_id) is node and bool(view.replicas_of(node.id))
+
+
+def _has_forgotten(view: ClusterView, leader: Node, header: Header) -> bool:
+    if header.version < LEADERS_VERSION:
+        return False
+    slots, claimed = leader.slots & ~view.unclaimed, unpack_bitmap(header.slots)
+    if header.shard_id != leader.shard_id:
+        return bool(slots & ~claimed if header.config_epoch > leader.config_epoch else slots)
+    if header.leader is not None and header.leader > view.leaders[leader.shard_id]:
+        return False
+    lacks_slots = not claimed and header.config_epoch == leader.config_epoch and slots & ~view.uncertain
+    return bool(lacks_slots) or not _is_of_primary(header, leader)

@@ -1,0 +1,136 @@
+"""Faults by which one node forgets what it has stored, and the repairs that ``shardkv-admin check`` asks for then."""
+
+from __future__ import annotations
+
+from shardkv.cluster.orders import Failover, ForgetNode, Replicate, ResetNode, SetVoters
+from shardkv.cluster.topology.nodes import FAILING, HANDSHAKE
+from shardkv.resp.replies import OK
+
+#: An operator gives the cluster so many node timeouts to replace a primary by itself.
+PATIENCE = 8
+
+
+class LostFiles:
+    """Create it before the cluster, so that it also has snapshots from the day of the installation."""
+
+    def __init__(self, world, dice):
+        self.world, self.dice = world, dice
+        self._snapshots = {name: [] for name in world.hosts}
+        self._victim = self._mate = ""  #: the node that is not repaired yet, and another node of its shard
+        self._voters = []
+        self._takeover_at = float("inf")
+        for seconds in (0, 0.05, 0.5, 1, 2, 3):
+            world.after(seconds, self.take_snapshots)
+        self.take_snapshots()
+
+    def take_snapshots(self):
+        for name, snapshots in self._snapshots.items():
+            snapshots.append((self.world.hosts[name].disk, self.world.stores[name].disk))
+
+    def reset(self, *, hard):
+        """Reset a replica or a witness, and introduce it to another node at once."""
+        world = self.world
+        names = [name for name in world.up() if world.view(name).me.is_replica or not self._mates_of(name)]
+        if names := [name for name in names if not (world.is_frozen(name) or world.view(name).me.slots)]:
+            name = self._choose(names, "hard reset" if hard else "soft reset")
+            assert world.order(name, ResetNode(hard, empty=True)) == OK
+            world.hosts[name].disk = world.view(name)  # A node writes it before it drops its keys.
+            world.lose_keys(name)
+            world.meet(name, self.dice.choice([other for other in world.hosts if other != name]))
+
+    def replace_disk(self, *, is_empty):
+        """Restart a node with an empty or an older disk. With quorum, all the others sometimes restart with it."""
+        world, dice = self.world, self.dice
+        primaries = [name for name in world.hosts if world.view(name).me.slots]
+        name = self._choose([*world.hosts, *primaries], "empty disk" if is_empty else "older disk")
+        down = list(world.hosts) if world.shape.quorum and dice.random() < 0.2 else [name]
+        snapshots = [each for each in self._snapshots[name] if each[0].myself == world.id(name)]
+        can_elect = world.shape.has_voters or world.view(name).size > 2
+        world.crash(*down)
+        world.wait(dice.choice([0.1, 0.1, 0.5, 2]) * world.shape.node_timeout)
+        if is_empty or not snapshots:
+            self._empty_disk(name)
+        else:
+            world.hosts[name].disk, world.stores[name].disk = dice.choice(dice.choice([snapshots, snapshots[:8]]))
+        world.note(f"start {' '.join(down)}")
+        world.restart(*down)
+        if len(down) > 1 or not can_elect:  # After a restart, no replica can show that it is in the in-sync set.
+            self._takeover_at = world.now + PATIENCE * world.shape.node_timeout
+
+    def _empty_disk(self, name):
+        self.world.wipe(name)
+        self.world.stores[name].disk = []
+
+    def _choose(self, names, fault):
+        world, name = self.world, self.dice.choice(names)
+        self._victim, self._mate = name, next(iter(self._mates_of(name)), "")
+        self._voters = [each for each in world.hosts if world.id(each) in world.view(name).voter_list.ids]
+        world.note_fault(fault, name)
+        return name
+
+    def _mates_of(self, name):
+        world = self.world
+        return [other for other in world.hosts if other != name and world.shard_of(other) == world.shard_of(name)]
+
+    def repair(self):
+        """Take the next step, and yield what is still wrong. All nodes run."""
+        if not self._victim:
+            return
+        if any(map(self.world.is_frozen, self.world.hosts)):
+            yield "a node is frozen"
+        elif trouble := self._take_over() or self._introduce() or self._forget_former_ids() or self._attach():
+            yield trouble
+        else:
+            self._victim, self._takeover_at = "", float("inf")
+
+    def _take_over(self):
+        world = self.world
+        if not self._mate or not (primary := world.view(self._mate).my_shard_primary).flags & FAILING:
+            return ""
+        if world.now >= self._takeover_at:
+            heirs = [name for name in world.hosts if world.view(name).me.primary == primary.id]
+            best = max(heirs, key=lambda name: (world.machine(name).position.term, len(world.stores[name].log)))
+            world.note(f"takeover by {best}")
+            world.order(best, Failover(takeover=True))
+        return f"the shard of {self._mate} has no primary"
+
+    def _introduce(self):
+        world, name = self.world, self._victim
+        if world.view(name).is_given_up:
+            world.crash(name)
+            self._empty_disk(name)
+            world.restart(name)
+        for other in world.hosts:
+            if world.id(other) not in world.view(name).nodes or world.id(name) not in world.view(other).nodes:
+                world.meet(name, other)
+                return f"{name} and {other} do not know each other"
+        return ""
+
+    def _forget_former_ids(self):
+        world = self.world
+        members, voters = set(map(world.id, world.hosts)), tuple(sorted(map(world.id, self._voters)))
+        if any(world.view(name).voter_list.ids != voters for name in world.hosts):
+            if not any(world.machine(name)._core.change for name in world.hosts):
+                world.order(next(name for name in self._voters if name != self._victim), SetVoters(voters))
+            return "the vote of a former ID does not pass on"
+        gone = [
+            (name, node)
+            for name in world.hosts
+            for node in world.view(name).nodes.values()
+            if node.id not in members and not node.flags & HANDSHAKE
+        ]
+        for name, node in (
+            () if any(node.slots or world.view(name).me.primary == node.id for name, node in gone) else gone
+        ):
+            world.order(name, ForgetNode(node.id))
+        return "a former ID is not forgotten" if gone else ""
+
+    def _attach(self):
+        world, name = self.world, self._victim
+        if not self._mate:
+            return ""
+        primary = world.view(self._mate).my_shard_primary
+        if world.shard_of(name) != primary.shard_id:
+            world.order(name, Replicate(primary.id, empty=True))
+        is_back = world.stores[name].linked or world.stores[self._mate].linked == name
+        return "" if is_back and self._mate in self._mates_of(name) else f"{name} does not return to its shard"

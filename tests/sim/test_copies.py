@@ -1,0 +1,280 @@
+"""No node erases a better copy. Each story ends well, and fails when the rule that it is about is turned off."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import count
+
+import pytest
+
+from shardkv.cluster import machine, message_handling
+from shardkv.cluster.admin import administration
+from shardkv.cluster.failover import comparison
+from shardkv.cluster.failover.position import Position
+from shardkv.cluster.orders import (
+    AddSlots,
+    BumpEpoch,
+    DelSlots,
+    Failover,
+    ForgetNode,
+    GiveUpNode,
+    Replicate,
+    ResetNode,
+    SetVoters,
+)
+from shardkv.cluster.phases import Phase
+from shardkv.cluster.topology import leaders
+from shardkv.resp.replies import OK
+from tests.sim.conftest import NODE_TIMEOUT
+from tests.sim.migrating_world import MigratingWorld
+from tests.sim.voter_world import give_voters
+
+
+class World(MigratingWorld):
+    """The primary n0 has key 0. The first three nodes are the voters, and any node without a role is a witness."""
+
+    def __init__(self, seed, nodes=3, shards=1, replicas=2, **settings):
+        self.reported = {}  #: by node, the fields of ``Progress`` that a story replaces
+        super().__init__(nodes, seed, node_timeout=NODE_TIMEOUT, **settings)
+        self.installed = {name: self.snapshot(name) for name in self.hosts}
+        self.numbers = count(1)
+        self.form_shards(shards, replicas)
+        give_voters(self, "n0", "n1", "n2")
+        self.wait(2)
+
+    def _handle(self, host, event):
+        changes = self.reported.get(host.name) if hasattr(event, "copy_id") else None
+        super()._handle(host, replace(event, **changes) if changes else event)
+
+    def snapshot(self, name):
+        return self.hosts[name].disk, list(self.stores[name].log)
+
+    def roll_back(self, name, snapshot):
+        self.crash(name)
+        self.hosts[name].disk, self.stores[name].disk = snapshot
+        self.restart(name)
+
+    def await_service(self):
+        self.until(lambda: self.serving(0), 10 * NODE_TIMEOUT, "the shard serves")
+        self.wait(1.5 * NODE_TIMEOUT)
+
+    def acknowledge_a_write(self):
+        self.await_service()
+        self.ask(self.serving(0)[0], 0, value := next(self.numbers))
+        self.wait(0.5)
+        assert (self.operations[-1].value, self.operations[-1].ended < self.now) == (value, True)
+        return value
+
+    def fail_over_to(self, name):
+        assert self.order(name, Failover()) == OK
+        self.until(lambda: self.serving(0) == [name], 10, f"{name} serves")
+
+
+def a_candidate_discards_its_copy(seed):
+    world = World(seed, quorum=False)
+    world.acknowledge_a_write()
+    world.order("n1", Failover(force=True))
+    world._renew(world.stores["n1"])
+    world._report_progress(world.hosts["n1"])
+    world.wait(1)
+    assert world.view("n1").me.is_replica
+
+
+def a_snapshot_arrives_just_after_the_election(seed):
+    world = World(seed, min_replicas=1)
+    value = world.acknowledge_a_write()
+    world.hosts["n1"].disk_seconds = 0.1
+    world.order("n1", Failover(force=True))
+    world.until(lambda: world.view("n1").me.is_primary, 5, "n1 is elected", every=0.01)
+    world._begin_full_sync(world.hosts["n1"], world.stores["n0"].state)
+    assert value in world.values("n1", 0)
+
+
+def a_snapshot_of_an_earlier_term_arrives(seed):
+    world = World(seed, quorum=False)
+    earlier = world.stores["n0"].state
+    world.fail_over_to("n1")
+    world.acknowledge_a_write()
+    present, replica = world.stores["n1"].state, world.hosts["n2"]
+    for state in (earlier, None, replace(present, shard="0" * 40)):
+        assert not world._begin_full_sync(replica, state)
+    assert world._begin_full_sync(replica, present)
+
+
+def _elect_without_the_primary(world, forget):
+    """Only n0 and the witness know that n1 lacks a write. Then n0 fails, and the witness forgets."""
+    world.partition(["n1"], ["n0", "n2"])
+    value = world.acknowledge_a_write()
+    world.crash("n0")
+    world.wait(2 * NODE_TIMEOUT)
+    forget()
+    world.heal()
+    world.wait(NODE_TIMEOUT)
+    world.meet("n2", "n1")
+    world.wait(4 * NODE_TIMEOUT)
+    world.restart("n0")
+    world.await_service()
+    assert value in world.final(0)
+
+
+def a_voter_is_reset(seed):
+    world = World(seed, replicas=1)
+    _elect_without_the_primary(
+        world, lambda: (world.order("n2", ResetNode(hard=False, empty=True)), world.meet("n2", "n1"))
+    )
+
+
+def a_voter_has_its_disk_from_before_it_joined(seed):
+    world = World(seed, replicas=1)
+    _elect_without_the_primary(world, lambda: world.roll_back("n2", world.installed["n2"]))
+
+
+def _restart_without_a_position(seed, *, is_restored):
+    world = World(seed, quorum=False)
+    earlier = world.snapshot("n0")
+    value = world.acknowledge_a_write()
+    world.reported["n0"] = {"position": Position(), "is_restored": is_restored}
+    world.roll_back("n0", earlier)
+    world.await_service()
+    return value in world.final(0)
+
+
+def a_primary_has_keys_without_a_position(seed):
+    assert _restart_without_a_position(seed, is_restored=False)
+
+
+def test_an_explicit_restore_outranks_the_replicas(seed):
+    assert not _restart_without_a_position(seed, is_restored=True)
+
+
+def a_replaced_primary_returns_after_its_successor_has_left(seed):
+    world = World(seed, nodes=4, shards=2, replicas=1, allow_replica_migration=False)
+    world.crash("n1")
+    world.until(lambda: world.serving(9000) == ["n3"], 20, "n3 takes over")
+    for order in (DelSlots(((8192, 16383),)), AddSlots(((8192, 16383),)), BumpEpoch()):
+        world.order("n0", order)
+    world.until(lambda: not world.view("n3").me.slots, 10, "n0 has all slots", every=0.001)
+    world.crash("n3")
+    for name in ("n0", "n2"):
+        assert world.order(name, ForgetNode(world.id("n3"))) == OK
+    world.hosts["n1"].disk = world.hosts["n1"].disk.without([world.id("n3")])
+    world.hosts["n1"].keys = {9000: {"deleted"}}
+    world.restart("n1")
+    world.wait(3 * NODE_TIMEOUT)
+    assert not world.view("n1").importing
+    assert world.order("n1", Replicate(world.id("n0"), empty=False)) == OK
+
+
+def a_leader_has_its_disk_from_when_it_was_a_replica(seed):
+    world = World(seed, min_replicas=1)
+    earlier = world.snapshot("n1")
+    world.fail_over_to("n1")
+    value = world.acknowledge_a_write()
+    world.roll_back("n1", earlier)
+    world.await_service()
+    world.until(world.agreed, 30, "n1 is a member again")
+    assert value in world.final(0)
+
+
+def a_leader_has_its_disk_from_another_shard(seed):
+    world = World(seed, replicas=1, quorum=False)
+    earlier = world.snapshot("n2")
+    world.order("n2", Replicate(world.id("n0"), empty=True))
+    world.wait(3)
+    world.fail_over_to("n2")
+    value = world.acknowledge_a_write()
+    world.roll_back("n2", earlier)
+    world.await_service()
+    assert value in world.final(0)
+
+
+def a_primary_has_its_disk_from_before_it_had_replicas(seed):
+    world = World(seed, replicas=0, quorum=False)
+    earlier = world.snapshot("n0")
+    world.order("n1", Replicate(world.id("n0"), empty=True))
+    value = world.acknowledge_a_write()
+    world.roll_back("n0", earlier)
+    world.await_service()
+    assert value in world.final(0)
+
+
+def given_up_nodes_return_and_are_introduced(seed):
+    world = World(seed)
+    world.crash("n0")
+    world.await_service()
+    for _ in range(2):
+        world.fail_over_to("n1" if world.serving(0) == ["n2"] else "n2")
+        world.wait(2)
+    world.crash("n1", "n2")
+    world.restart("n0")
+    world.wait(2 * NODE_TIMEOUT)
+    lost = [world.id("n1"), world.id("n2")]
+    for order in (*map(GiveUpNode, lost), SetVoters((world.id("n0"),), force=True), *map(ForgetNode, lost)):
+        assert world.order("n0", order) == OK
+    value = world.acknowledge_a_write()
+    world.add("new", world.hosts["n0"].settings)
+    world.meet("new", "n0")
+    world.wait(NODE_TIMEOUT)
+    world.crash("n0", "new")
+    world.restart("new", "n1", "n2")
+    world.wait(2 * NODE_TIMEOUT)
+    world.meet("new", "n1")
+    world.wait(NODE_TIMEOUT)
+    assert [world.machine(name).standing.phase for name in ("n1", "n2")] == [Phase.GIVEN_UP] * 2
+    world.crash("n1")
+    world.restart("n0", "n1")
+    world.meet("n0", "n1")
+    world.await_service()
+    assert value in world.final(0)
+    assert len(world.view("n0").nodes) == 2
+
+    assert world.order("n1", ResetNode(hard=False, empty=True)) == OK
+    world.meet("n0", "n1")
+    world.until(lambda: world.agreed(["n0", "n1", "new"]), 10, "the emptied node joins")
+
+
+#: For each story, the function that has its rule, and what that returns when the rule is off.
+RULES = {
+    a_candidate_discards_its_copy: (machine, "end_copy", None),
+    a_snapshot_arrives_just_after_the_election: (machine, "why_keep_copy", ""),
+    a_snapshot_of_an_earlier_term_arrives: (machine, "why_keep_copy", ""),
+    a_voter_is_reset: (administration, "keeps_records", False),
+    a_voter_has_its_disk_from_before_it_joined: (message_handling, "check_own_records", None),
+    a_primary_has_keys_without_a_position: (comparison, "_outranks", True),
+    a_replaced_primary_returns_after_its_successor_has_left: (leaders, "_learn_of_forgotten_successor", None),
+    a_leader_has_its_disk_from_when_it_was_a_replica: (message_handling, "check_for_rollback", None),
+    a_leader_has_its_disk_from_another_shard: (message_handling, "check_for_rollback", None),
+    a_primary_has_its_disk_from_before_it_had_replicas: (comparison, "_finds_forgotten_replicas", False),
+    given_up_nodes_return_and_are_introduced: (message_handling, "keep_out", False),
+}
+
+
+@pytest.mark.parametrize("story", RULES)
+def test_the_better_copy_survives(seed, story):
+    story(seed)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("story", RULES)
+def test_each_rule_is_needed(seed, story, monkeypatch):
+    module, name, result = RULES[story]
+    monkeypatch.setattr(module, name, lambda *_: result)
+    with pytest.raises(AssertionError):
+        story(seed)
+
+
+def test_a_replica_cannot_be_forced_to_take_over_in_the_middle_of_a_full_sync(seed):
+    world = World(seed, quorum=False)
+    world.full_sync_seconds = 10
+    assert world._begin_full_sync(world.hosts["n1"], world.stores["n0"].state)
+    world.order("n1", Failover(force=True))
+    world.wait(2)
+    assert world.serving(0) == ["n0"]
+
+
+def test_a_soft_reset_keeps_the_id_of_a_node_without_a_vote(seed):
+    world = World(seed, nodes=4, replicas=3)
+    before = world.id("n3")
+    assert world.order("n3", ResetNode(hard=False, empty=True)) == OK
+    world.wait(NODE_TIMEOUT)
+    assert world.id("n3") == before

@@ -1,0 +1,69 @@
+"""The files that a node keeps aside before a full sync."""
+
+from __future__ import annotations
+
+import shutil
+
+import pytest
+from shardkv_node.disk.replaced_data import ReplacedData
+
+from shardkv.config import Config
+
+NOON, DAY = 1_893_499_200.0, 86400
+
+
+@pytest.fixture
+def config(tmp_path):
+    config = Config()
+    config.assign(Config.dir, str(tmp_path))
+    return config
+
+
+@pytest.fixture
+def lines():
+    return []
+
+
+@pytest.fixture
+def kept(config, tmp_path, lines):
+    """Two syncs, a minute apart."""
+    kept, file = ReplacedData(config, lambda _, text: lines.append(text)), tmp_path / "dump.rdb"
+    for seconds, text in ((0, "first"), (60, "second")):
+        file.write_text(text)
+        kept.keep([file], NOON + seconds)
+        assert file.stat().st_nlink == 2
+        file.unlink()
+    return kept
+
+
+def contents(folder):
+    return [file.read_text() for file in sorted(folder.glob("replaced-data/*/dump.rdb"))]
+
+
+@pytest.mark.usefixtures("kept")
+def test_each_folder_stays_for_a_day_even_through_a_restart(config, tmp_path):
+    (tmp_path / "replaced-data/mine").mkdir()
+    restarted = ReplacedData(config, lambda *_: None)
+    for seconds, left in ((DAY - 1, ["first", "second"]), (DAY, ["second"]), (DAY + 60, [])):
+        restarted.drop_due(NOON + seconds, 0, is_disk_full=False)
+        assert contents(tmp_path) == left
+    assert [each.name for each in (tmp_path / "replaced-data").iterdir()] == ["mine"]
+
+
+@pytest.mark.parametrize(("needed", "is_disk_full"), [(1 << 60, False), (0, True)])
+def test_the_newest_folder_goes_first_when_space_is_short(kept, tmp_path, lines, needed, is_disk_full):
+    kept.drop_due(NOON + 61, needed, is_disk_full=is_disk_full)
+    assert contents(tmp_path) == ["first"]
+    assert "the disk is short of space" in lines[-1]
+
+
+def test_a_folder_that_the_operator_has_removed_is_no_longer_listed(kept, tmp_path):
+    shutil.rmtree(tmp_path / "replaced-data")
+    kept.drop_due(NOON + 61, 0, is_disk_full=False)
+    assert not kept.folders
+
+
+def test_a_file_that_cannot_be_linked_leaves_only_a_warning(kept, tmp_path, lines):
+    kept.keep([tmp_path / "missing"], NOON + 120)
+    assert "cannot be kept" in lines[-1]
+    assert sorted((tmp_path / "replaced-data").iterdir()) == list(kept.folders)
