@@ -25,6 +25,7 @@ from .remedies import remedy
 from .replica_data import compare_replicas, differing_replicas
 from .risks import electable_shards, is_catching_up, risks, voters_of
 from .single_endpoint import is_endpoint_option
+from .stale_nodes import stale_nodes
 from .survey import NodeReport, Survey, survey
 from .view import SLOTS, NodeLine, show_ranges, signature, to_ranges
 
@@ -38,6 +39,7 @@ _DAY = 86400
 def examine(seen: Survey) -> list[Finding]:
     """Everything that is wrong or worth a warning, the worst first. Pure."""
     return [
+        *(finding for finding, _ in stale_nodes(seen)),
         *coverage(seen),
         *unhealthy(seen),
         *disagreements(seen),
@@ -286,6 +288,14 @@ def foreign_replicas(seen: Survey) -> Iterator[Finding]:
             yield Finding("foreign-replica", text, places, serious=False)
 
 
+def replaced_data(seen: Survey) -> Iterator[Finding]:
+    """The files that nodes have kept, because a full sync has replaced data of which the primary may lack some."""
+    for node in seen.nodes:
+        if folders := ", ".join(node.replaced_data):
+            text = f"{node.address} keeps its data from before a full sync in its directory: {folders}"
+            yield Finding("replaced-data", text, (str(node.address),), serious=False)
+
+
 def unmet_intentions(seen: Survey) -> Iterator[Finding]:
     """A change of hosts that has not finished, and shards with fewer replicas than the cluster is meant to have."""
     if change := unfinished_change(seen):
@@ -369,6 +379,7 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool, data: 
         *differing_configurations(told),
         *foreign_replicas(seen),
         *unmet_intentions(seen),
+        *replaced_data(seen),
     ]
     findings.sort(key=lambda finding: not finding.serious)
     problems = sum(finding.serious for finding in findings)

@@ -9,12 +9,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import islice
 from typing import Final
 
 from .findings import Cause, Finding
 from .host_causes import cut_off_nodes, host_causes
 from .remedies import remedy
 from .risks import KINDS
+from .stale_nodes import stale_nodes
 from .survey import NodeReport, Survey
 from .view import SLOTS
 
@@ -35,7 +37,7 @@ _BEFORE_COMMAND: Final = re.compile(r"(?<=:) (?=until shardkv-admin |shardkv-adm
 def diagnose(seen: Survey, findings: Sequence[Finding]) -> tuple[list[str], list[Finding]]:
     """Return the lines of the diagnosis, which are none for a healthy cluster, and the warnings that it leaves open."""
     majority = _as_most_voters_see_it(seen)
-    causes = host_causes(majority, findings)
+    causes = _stale_causes(seen, findings) or host_causes(majority, findings)
     explained = {finding for cause in causes for finding in cause.symptoms}
     rest = [finding for finding in findings if finding not in explained and not (causes and finding.kind in _LAYOUT)]
     causes += _by_remedy(seen, [finding for finding in rest if finding.serious])
@@ -43,6 +45,14 @@ def diagnose(seen: Survey, findings: Sequence[Finding]) -> tuple[list[str], list
     for cause in causes:
         lines += [*_labelled("Cause:", cause.lines), *_labelled("Next:", cause.advice)]
     return lines, [finding for finding in rest if not finding.serious]
+
+
+def _stale_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
+    problems = [finding for finding in findings if finding.serious]
+    return [
+        Cause([f"{finding.text}."], _BEFORE_COMMAND.split(advice, maxsplit=1), problems)
+        for finding, advice in islice(stale_nodes(seen), 1)
+    ]
 
 
 def _labelled(label: str, lines: Sequence[str]) -> Iterator[str]:

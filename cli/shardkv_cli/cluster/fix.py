@@ -4,7 +4,8 @@ If a slot is open on both source and target, or the target has taken it, its mig
 on the source, it is closed, but not while the target is unreachable: the source would create its keys a second time.
 If it is open only on the target, its keys are moved back to the owner first. If several nodes import a slot, the move
 to the last one is finished, and that node also gets the others' keys. An unassigned slot goes to the primary that has
-keys in it, and empty ones are spread (``lost_slots.py``).
+keys in it, and empty ones are spread (``lost_slots.py``). Nothing is repaired while a node's files are out of date, or
+while only a replica has the keys of such a slot.
 
 Shards whose search definitions or functions differ get the latest version of each (``definitions.py``).
 """
@@ -22,10 +23,11 @@ from ..exits import Failure, run
 from ..render import Progress, errors_as_json, finish
 from . import definitions
 from .change_options import changing_options, confirmed, primaries_of, print_lines
-from .lost_slots import assign, forget_shards, lost_primaries, takers_among
+from .lost_slots import assign, forget_shards, lost_primaries, require_no_other_keys, takers_among
 from .migration.mover import Mover
 from .migration.plan import slots_of
 from .remedies import for_lost_node, has_lost_most_voters
+from .stale_nodes import stale_nodes
 from .survey import NodeReport, Survey, survey
 from .view import SLOTS, show_ranges, to_ranges
 
@@ -154,6 +156,14 @@ def _lines_of(todo: Sequence[Repair], lost: Sequence[NodeReport]) -> list[str]:
     return lines + [str(repair) for repair in todo if repair.how != "assign"]
 
 
+async def _require_certainty(seen: Survey, access: Access, *, may_lose_keys: bool) -> None:
+    """Raises Failure if a repair would have to guess which node's keys are the right ones."""
+    for finding, advice in stale_nodes(seen):
+        raise Failure(f"{finding.text} (nothing was changed). {advice}")
+    if not may_lose_keys and (unassigned := [repair.slot for repair in repairs(seen) if repair.how == "assign"]):
+        await require_no_other_keys(seen, unassigned, access)
+
+
 def _require_service(seen: Survey) -> None:
     """Raises Failure if lost nodes keep slots from being served, so that ``fix`` does not report success then."""
     lost = [node for node in seen.nodes if node.failure is not None]
@@ -168,7 +178,8 @@ def _require_service(seen: Survey) -> None:
 @click.option(
     "--give-up-lost-slots",
     is_flag=True,
-    help="Forget each shard whose nodes have all failed, and spread its slots over the others. Its keys are lost.",
+    help="Forget each shard whose nodes have all failed, and spread its slots over the others. Its keys are lost, "
+    "and so are keys of unassigned slots that only replicas have.",
 )
 @changing_options
 def fix(
@@ -182,6 +193,7 @@ def fix(
     with errors_as_json(as_json, command="fix", result="failed"):
         seen = run(lambda: survey(address, access))
         todo, lost = repairs(seen), lost_primaries(seen) if give_up_lost_slots else []
+        run(lambda: _require_certainty(seen, access, may_lose_keys=give_up_lost_slots))
         if lost:
             takers_among(primaries_of(seen))
         differences = [text for _, text in run(lambda: definitions.compare(seen, access)).differences()]

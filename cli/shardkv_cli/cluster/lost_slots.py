@@ -6,14 +6,17 @@ from collections.abc import Sequence
 from itertools import chain
 
 from ..access import Access
+from ..client import all_or_first_failure, connect, each
 from ..exits import Failure
+from ..shell_commands import admin_command
+from .change_options import primaries_of
 from .members import remove_from_cluster
 from .migration.atomic import keys_by_slot
 from .migration.mover import Mover
 from .migration.plan import spread
 from .remedies import for_lost_node, has_lost_most_voters, heirs_of
 from .survey import NodeReport, Survey, read_view, survey
-from .view import to_ranges
+from .view import show_ranges, to_ranges
 
 
 def lost_primaries(seen: Survey) -> list[NodeReport]:
@@ -49,6 +52,28 @@ def takers_among(primaries: Sequence[NodeReport]) -> list[NodeReport]:
             "no primary that accepts writes can take the slots: see check, or add a node (nothing was changed)"
         )
     return [node for node in able if node.line.slots] or [node for node in able if not node.is_witness] or able
+
+
+async def require_no_other_keys(seen: Survey, slots: Sequence[int], access: Access) -> None:
+    """Raises Failure if a running node has keys of these unassigned slots, which a new owner would hide."""
+
+    async def filled_slots(node: NodeReport) -> set[int]:
+        async with connect(node.address, access) as client:
+            counts = await keys_by_slot(client, slots)
+        return {slot for slot in slots if counts.get(slot, 1)}  # A node that is loading may have any.
+
+    running = [node for node in seen.nodes if node.own is not None and (node.keys or node.phase == "loading")]
+    found = all_or_first_failure(await each(running, filled_slots))
+    filled = {node.line.id: held for node, held in zip(running, found, strict=True)}
+    heads = {node.line.id for node in primaries_of(seen)}
+    for node in running:
+        head = node.line.primary or node.line.id
+        if hidden := filled[node.line.id] - (filled.get(head, set()) if head in heads else set()):
+            raise Failure(
+                f"{node.address} has keys of the unassigned slots {show_ranges(to_ranges(hidden)):.100}, which no "
+                "primary of its shard has (nothing was changed). --give-up-lost-slots gives them up. To keep them, run "
+                f"this first: {admin_command('failover', node.address, '--takeover')}"
+            )
 
 
 async def assign(mover: Mover, slots: Sequence[int], primaries: Sequence[NodeReport]) -> None:

@@ -352,6 +352,22 @@ async def forget_everywhere(seen: Survey, node_id: str, access: Access) -> None:
     all_or_first_failure(await each(others, forget))
 
 
+async def give_up_everywhere(seen: Survey, node_ids: Sequence[str], access: Access) -> None:
+    """Make the running nodes keep lost nodes out for good. They must still be forgotten. Raises Failure."""
+
+    async def refuses(node: NodeReport) -> bool:
+        async with connect(node.address, access) as client:
+            replies = await client.many([("CLUSTER", "GIVEUP", node_id) for node_id in node_ids])
+        return any(isinstance(reply, ReplyError) and "Unknown node" not in reply.text for reply in replies)
+
+    if any(all_or_first_failure(await each([node for node in seen.nodes if node.failure is None], refuses))):
+        show(
+            "Warning: not all nodes have accepted CLUSTER GIVEUP, which needs version 0.10.0 and this user's "
+            "permission. A lost node that starts again with its files may not be kept out.",
+            err=True,
+        )
+
+
 async def _is_loaded(client: Client) -> bool:
     reply = await client.call("DBSIZE")
     return not is_loading(reply)

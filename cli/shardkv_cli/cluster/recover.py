@@ -1,8 +1,9 @@
 """``shardkv-admin recover``: lets a cluster continue without hosts that are lost for good.
 
-1. The best remaining copy of each shard becomes its primary, without an election.
-2. The remaining nodes get the votes.
-3. All nodes forget the lost ones, so that no primary waits for them.
+1. The remaining nodes ignore the lost ones from now on, in case those return.
+2. The best remaining copy of each shard becomes its primary, without an election.
+3. The remaining nodes get the votes.
+4. All nodes forget the lost ones, so that no primary waits for them.
 
 Each step depends only on the cluster's state, so an interrupted run can be repeated. No option is changed.
 """
@@ -33,7 +34,7 @@ from .check import examine
 from .diagnosis import diagnose, is_serving
 from .failover import promote_replica
 from .lost_slots import assign
-from .members import forget_everywhere, move_replicas, reassign_replicas
+from .members import forget_everywhere, give_up_everywhere, move_replicas, reassign_replicas
 from .migration.mover import Mover
 from .migration.plan import slots_of
 from .plan import FEWEST_VOTERS
@@ -71,6 +72,7 @@ class Recovery:
             raise Failure(f"{reason} (the recovery has begun: check says how to go on)") from None
 
     async def _take_steps(self, seen: Survey) -> Survey:
+        await give_up_everywhere(seen, sorted(_losses(seen)), self._access)
         while heir := next((each.best for each in plan_shards(seen) if each.best not in (None, each.primary)), None):
             try:
                 await promote_replica(heir, self._access, "TAKEOVER")

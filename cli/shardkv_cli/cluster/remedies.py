@@ -13,12 +13,15 @@ from ..shell_commands import admin_command, redis_cli_command, waiting_command
 from .copies import best_first
 from .findings import Finding
 from .plan import Member
+from .stale_nodes import stale_nodes
 from .survey import NodeReport, Survey
 from .view import SLOTS
 
 
 def remedy(finding: Finding, seen: Survey) -> str:
     """What to do about a problem."""
+    if stale := dict(stale_nodes(seen)):
+        return stale.get(finding) or next(iter(stale.values()))
     named = [node for node in seen.nodes if str(node.address) in finding.nodes] or seen.nodes
     # A lost node and its successor can have the same address.
     node = min(named, key=lambda node: (node.failure is not None) != (finding.kind in ("unreachable", "failing")))

@@ -73,6 +73,12 @@ class NodeReport:
     host_change: str = ""  #: its ``cluster-host-change``
     former_address: Address | None = None  #: where it was, if a new node answers there now
     voters_record_sets: bool = False  #: quorum durability needs only most voters, and not most nodes
+    # Versions before 0.10.0 report none of the following.
+    given_up: frozenset[str] = frozenset()  #: the ids that it keeps out of the cluster
+    has_rolled_back_primary: bool = False
+    refuses_full_sync: bool = False
+    is_replaced: bool = False  #: it is a primary that knows of its successor, but cannot follow it
+    replaced_data: tuple[str, ...] = ()  #: the folders in its ``dir`` with its files from before a full sync
 
     @property
     def lacks_replicas(self) -> bool:
@@ -86,7 +92,7 @@ class NodeReport:
     @property
     def is_unconfirmed(self) -> bool:
         """Whether it is a primary that another node may have replaced. Waiting for replicas does not count."""
-        is_waiting = self.phase in ("comparing", "awaiting-lease", "awaiting-leadership")
+        is_waiting = self.phase in ("comparing", "awaiting-lease", "awaiting-leadership", "given-up")
         return is_waiting and "min-replicas-to-write" not in self.not_ready
 
     @property
@@ -253,6 +259,11 @@ async def survey(address: Address, access: Access) -> Survey:
                     last_write=_last_write(facts),
                     wanted_replicas=int(facts.get("shardkv_wanted_replicas", "0")),
                     host_change=facts.get("shardkv_host_change", ""),
+                    given_up=frozenset(_listed(facts, "shardkv_given_up_nodes")),
+                    has_rolled_back_primary="shardkv_primary_rolled_back" in facts,
+                    refuses_full_sync="shardkv_refuses_full_sync" in facts,
+                    is_replaced="shardkv_replaced_primary" in facts,
+                    replaced_data=_listed(facts, "shardkv_replaced_data"),
                 )
         except _StuckOnDisk as stuck:
             return NodeReport(line, place, failure=stuck.message, refuses_tool=True, not_ready=stuck.reason)
@@ -282,6 +293,10 @@ async def _min_replicas(client: Client, good: int) -> int:
         return int(options["min-replicas-to-write"])
     error = await client.refusal("FUNCTION", "DELETE", "")  # a write that needs no slot
     return good + 1 if error is not None and error.code == "NOREPLICAS" else 1
+
+
+def _listed(facts: Mapping[str, str], name: str) -> tuple[str, ...]:
+    return tuple(filter(None, facts.get(name, "").split(",")))
 
 
 def _last_write(facts: Mapping[str, str]) -> Position | None:

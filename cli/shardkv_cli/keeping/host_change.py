@@ -16,11 +16,12 @@ from ..client import Closed, NoAnswer, Refused, Unreachable, all_or_first_failur
 from ..cluster import create
 from ..cluster.change_options import find, names_of
 from ..cluster.configuration import options_for_new_nodes
+from ..cluster.copies import why_irreplaceable
 from ..cluster.failover import require_electable
 from ..cluster.forecast import Forecast
 from ..cluster.forming import examine_one
 from ..cluster.intentions import HOST_CHANGE, WANTED_REPLICAS, Change, store
-from ..cluster.members import all_nodes_see, join_or_reset, reset
+from ..cluster.members import all_nodes_see, give_up_everywhere, join_or_reset, reset
 from ..cluster.migration.atomic import ENDED, jobs_of
 from ..cluster.placement import most_shards
 from ..cluster.plan import Member as NewNode
@@ -360,6 +361,12 @@ class HostChange:
     async def _take(self, step: Step, seen: Survey) -> None:
         if isinstance(step, HandOver):
             await require_electable(seen, find(seen, step.replica.id), self._access, force=False)
+        if (
+            isinstance(step, Forget)
+            and (lost := find(seen, step.node.id)).failure
+            and not why_irreplaceable(seen, lost)
+        ):
+            await give_up_everywhere(seen, [lost.line.id], self._access)
         await carry_out(step, seen, self._access)
         if isinstance(step, MoveSlots) and len(step.slots) == len(step.source.slots):
             follows = partial(all_nodes_see, seen, self._access, step.source.id, step.target.id)

@@ -97,7 +97,9 @@ def wait_until_suspected(nodes, count):
 
 
 def test_every_kind_of_problem_has_a_remedy():
-    source = "".join(path.read_text() for path in (ROOT / "cli/shardkv_cli/cluster").glob("*.py"))
+    """The findings of stale_nodes.py come with theirs."""
+    paths = (ROOT / "cli/shardkv_cli/cluster").glob("*.py")
+    source = "".join(path.read_text() for path in paths if path.name != "stale_nodes.py")
     kinds = set(re.findall(r'Finding\(\s*"([a-z-]+)"(?!.*serious=False)', source))
     assert kinds | {"durability", "not-ready"} == set(REMEDIES)
 

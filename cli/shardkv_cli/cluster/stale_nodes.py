@@ -1,0 +1,63 @@
+"""Recognizes running nodes whose files are out of date, and says what to do about them. No I/O.
+
+What such a node says about the cluster is out of date too. So ``check`` gives no other advice until it is dealt with.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ..shell_commands import admin_command
+from .copies import best_first
+from .findings import Finding
+from .survey import NodeReport, Survey
+
+
+def stale_nodes(seen: Survey) -> Iterator[tuple[Finding, str]]:
+    """Yield each problem with its remedy, the most urgent first."""
+    if given_up := tuple(str(node.address) for node in seen.nodes if _is_given_up(seen, node)):
+        text = f"the cluster has given up {', '.join(given_up)}, and has continued without their data"
+        yield Finding("given-up", text, given_up), _for_given_up(seen)
+    running = [node for node in seen.nodes if node.own is not None]
+    for node in running:
+        followers = [each for each in running if each.own and each.own.primary == node.line.id]
+        if any(each.has_rolled_back_primary for each in followers):
+            text = f"{node.address} has forgotten that it is a primary, because its disk is an older one"
+            yield Finding("rolled-back", text, (str(node.address),)), _for_rolled_back(best_first(followers)[0])
+    for node in running:
+        place = (str(node.address),)
+        if node.refuses_full_sync and not node.has_rolled_back_primary:
+            text = f"{node.address} refuses a full sync, because its primary's data are older or of another shard"
+            yield Finding("refuses-sync", text, place), _for_refused_sync(node)
+        elif node.is_replaced and not node.line.slots and (shards := seen.live_shards()):
+            command = admin_command("replicate", seen.asked, node.address, min(shards, key=len)[0].address)
+            text = f"{node.address} was replaced as a primary, and its successor has left the shard"
+            yield Finding("replaced", text, place), f"Its keys are out of date. Make it a replica: {command}"
+
+
+def _is_given_up(seen: Survey, node: NodeReport) -> bool:
+    """The node itself may not know it yet, or may run a version that cannot."""
+    return node.failure is None and any(node.line.id in other.given_up for other in seen.nodes)
+
+
+def _for_given_up(seen: Survey) -> str:
+    members = (node.address for node in seen.nodes if node.failure is None and not _is_given_up(seen, node))
+    return (
+        "Stop those nodes, and move their directories away. With empty ones they can join as new nodes. Then ask a "
+        f"node that remains: {admin_command('check', next(members, 'REMAINING_HOST:PORT'))}"
+    )
+
+
+def _for_rolled_back(heir: NodeReport) -> str:
+    return (
+        "Unless a replica takes over within a few node timeouts, start all nodes that are down, and check again. Then "
+        "continue from the best replica, which loses the writes that it lacks: "
+        + admin_command("failover", heir.address, "--takeover")
+    )
+
+
+def _for_refused_sync(node: NodeReport) -> str:
+    return (
+        "Each of the two may have writes that the other lacks. To continue from the replica, use failover --takeover. "
+        f"To continue from the primary, and lose the replica's writes: {admin_command('resync', node.address)}"
+    )

@@ -1,0 +1,225 @@
+"""Real nodes keep the better copy and what a full sync replaces, and ``check`` leads out of each refusal."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import sys
+
+import pytest
+
+from tests.support.forks import run_admin
+from tests.support.manual import ROOT
+from tests.support.processes import Node, wait_for
+from tests.wire.admin.test_remedies import ask, assert_healthy, printed, refusal, run
+from tests.wire.admin.test_voters import admin, place
+
+pytestmark = [pytest.mark.wire, pytest.mark.extended]
+
+OPTIONS = {
+    "appendonly": "yes",
+    "cluster_node_timeout": 3000,
+    "repl_diskless_sync_delay": 0,
+    "enable_debug_command": "yes",
+}
+KEYS = [f"{{k}}{number}" for number in range(200)]
+#: The rules that come before a replica's own check of a snapshot.
+SOURCE_CHECKS = (
+    "machine.ClusterMachine.is_alone = False",
+    "message_handling.check_own_records = message_handling.check_for_rollback = lambda *_: None",
+)
+REPLICA_CHECK = "machine.why_keep_copy = lambda *_: ''"
+
+
+def restart_without(nodes, *patches):
+    code = ["import runpy", "from shardkv.cluster import machine, message_handling", *patches]
+    for node in nodes:
+        node.program = (
+            sys.executable,
+            "-c",
+            "; ".join([*code, "runpy.run_module('shardkv_cli.node', run_name='__main__')"]),
+        )
+        node.restart()
+
+
+def create(nodes):
+    admin("create-cluster", *map(place, nodes), "--replicas", 2, "--yes")
+
+
+def fill(primary, replicas=2):
+    with primary.client() as client:
+        wait_for(lambda: client.must("MSET", *(word for key in KEYS for word in (key, "acknowledged"))), 60)
+        wait_for(lambda: client.must("WAITAOF", 1, replicas, 1000) == [1, replicas], 60)
+
+
+def snapshot(node, folder):
+    node.pause()
+    shutil.copytree(node.folder, folder / "snapshot")
+    node.resume()
+    return folder / "snapshot"
+
+
+def roll_back(node, saved):
+    node.kill()
+    shutil.rmtree(node.folder)
+    shutil.copytree(saved, node.folder)
+    node.start()
+
+
+def kept_folders(node):
+    return sorted(node.folder.glob("replaced-data/*"))
+
+
+def read_by_the_manual(folder):
+    [option] = re.findall(r"--preload-file (aof:\S+replaced-data\S+)", (ROOT / "docs/persistence.md").read_text())
+    with Node(save="", preload_file=re.sub(r":.*/", f":{folder}/", option)) as server:
+        return wait_for(lambda: [ask(server, "EXISTS", *KEYS)], 30)[0]
+
+
+def start_primary_as_installed(cluster_nodes, tmp_path, *patches):
+    primary, *replicas = nodes = cluster_nodes(3, **OPTIONS | {"durability": "quorum", "cluster_node_timeout": 30_000})
+    restart_without(nodes, *patches)
+    ask(primary, "CLUSTER", "SAVECONFIG")
+    installed = snapshot(primary, tmp_path)
+    create(nodes)
+    fill(primary)
+    roll_back(primary, installed)
+    return replicas
+
+
+def test_a_node_without_peers_gives_no_full_sync(cluster_nodes):
+    [node] = cluster_nodes(1)
+    with node.client() as client:
+        client.must("REPLCONF", "capa", b"follows-" + client.must("CLUSTER", "MYID"))
+        assert "knows no other node" in client("PSYNC", "?", -1).text
+
+
+def test_a_replica_refuses_older_data_until_the_operator_decides(cluster_nodes, tmp_path):
+    replica, other = start_primary_as_installed(cluster_nodes, tmp_path, *SOURCE_CHECKS)
+    for node in (replica, other):
+        wait_for(lambda node=node: b"shardkv_refuses_full_sync:1" in ask(node, "INFO"), 60)
+        assert ask(node, "DBSIZE") == len(KEYS)
+    other.kill()
+    assert "refuses a full sync" in refusal("fix", place(replica))
+    run(printed(replica, "refuses-sync"))
+    wait_for(lambda: ask(replica, "DBSIZE") == 0, 60)
+    assert len(kept_folders(replica)) == 1
+
+
+def test_without_those_checks_the_kept_files_have_all_keys(cluster_nodes, tmp_path):
+    replica, _ = start_primary_as_installed(cluster_nodes, tmp_path, *SOURCE_CHECKS, REPLICA_CHECK)
+    wait_for(lambda: ask(replica, "DBSIZE") == 0 and b"aof_rewrites:2" in ask(replica, "INFO"), 60)
+    assert [read_by_the_manual(folder) for folder in kept_folders(replica)] == [len(KEYS)]
+
+
+def test_the_writes_that_a_failover_has_lost_are_kept_for_the_configured_time(cluster_nodes):
+    primary, *replicas = nodes = cluster_nodes(3, **OPTIONS)
+    create(nodes)
+    assert_healthy(primary)
+    for replica in replicas:
+        ask(replica, "CONFIG", "SET", "masteruser", "nobody", "masterauth", "wrong")
+        ask(replica, "CLIENT", "KILL", "TYPE", "master")
+    fill(primary, replicas=0)
+    primary.kill()
+    admin("failover", place(replicas[0]), "--takeover", "--yes")
+    for replica in replicas:
+        ask(replica, "CONFIG", "SET", "masteruser", "", "masterauth", "")
+    primary.start()
+    assert_healthy(primary)
+    [folder] = kept_folders(primary)
+    assert (ask(primary, "DBSIZE"), read_by_the_manual(folder), str(folder) in primary.log) == (0, len(KEYS), True)
+
+    primary.restart()
+    assert_healthy(primary)
+    warnings = json.loads(run_admin("check", place(primary), "--json").stdout)["warnings"]
+    assert [folder.name in each["text"] for each in warnings if each["kind"] == "replaced-data"] == [True]
+    ask(primary, "CONFIG", "SET", "cluster-replaced-data-ttl", 1)
+    wait_for(lambda: not kept_folders(primary), 30)
+
+
+def test_a_replica_that_has_only_fallen_behind_keeps_nothing(cluster_nodes):
+    primary, successor, replica = nodes = cluster_nodes(3, **OPTIONS, repl_backlog_size=16384)
+    create(nodes)
+    fill(primary)
+    replica.kill()
+    for _ in range(4):
+        ask(primary, "SET", "large", b"x" * 500_000)
+    admin("failover", place(successor), "--yes")
+    replica.start()
+    assert_healthy(successor)
+    assert b"sync_full:0" not in ask(successor, "INFO")
+    assert kept_folders(replica) == []
+
+
+def test_a_discarded_copy_leaves_the_in_sync_set_before_the_next_request(cluster_nodes):
+    _, replica, _ = nodes = cluster_nodes(3, **OPTIONS, durability="quorum", min_replicas_to_write=2)
+    create(nodes)
+    wait_for(lambda: b"durability_in_sync:1" in ask(replica, "INFO"), 60)
+    with replica.client() as client:
+        assert b"durability_in_sync:0" in client.pipeline([("CLUSTER", "RESYNC"), ("INFO",)])[1]
+
+
+def test_a_backup_that_the_primary_preloads_replaces_the_replicas_data(cluster_nodes, tmp_path):
+    primary, replica, _ = nodes = cluster_nodes(3, **OPTIONS, durability="quorum")
+    create(nodes)
+    wait_for(lambda: ask(primary, "SET", "old", 1), 60)
+    wait_for(lambda: ask(primary, "SAVE"), 60)
+    shutil.copy(primary.folder / "dump.rdb", tmp_path)
+    fill(primary)
+    for node in reversed(nodes):
+        node.kill()
+    primary.options["preload-file"] = f"rdb:{tmp_path}/dump.rdb"
+    for node in nodes:
+        node.start()
+    assert_healthy(primary)
+    assert [ask(node, "DBSIZE") for node in nodes] == [1] * 3
+    assert read_by_the_manual(kept_folders(replica)[0]) == len(KEYS)
+
+
+def test_a_rolled_back_leader_whose_replicas_cannot_stand_is_replaced_by_the_operator(cluster_nodes, tmp_path):
+    first, second, third = nodes = cluster_nodes(3, **OPTIONS)
+    create(nodes)
+    earlier = snapshot(second, tmp_path)
+    admin("failover", place(second), "--yes")
+    fill(second)
+    for node in (first, third):
+        ask(node, "CONFIG", "SET", "cluster-replica-no-failover", "yes")
+    roll_back(second, earlier)
+    run(printed(second, "rolled-back"))
+    assert_healthy(first)
+    assert [ask(node, "DBSIZE") for node in nodes] == [len(KEYS)] * 3
+
+
+def test_fix_does_not_hide_the_keys_that_only_a_replica_has(cluster_nodes):
+    primary, replica, other = nodes = cluster_nodes(3, **OPTIONS)
+    create(nodes)
+    fill(primary)
+    ask(replica, "CONFIG", "SET", "masteruser", "nobody", "masterauth", "wrong")
+    ask(replica, "CLIENT", "KILL", "TYPE", "master")
+    ask(primary, "FLUSHALL")
+    wait_for(lambda: ask(other, "DBSIZE") == 0)
+    ask(primary, "CLUSTER", "DELSLOTS", ask(primary, "CLUSTER", "KEYSLOT", "k"))
+    assert f"{place(replica)} has keys of the unassigned slots" in refusal("fix", place(primary))
+    admin("fix", place(primary), "--give-up-lost-slots", "--yes")
+
+
+def test_hosts_that_recover_has_given_up_stay_out_until_they_are_emptied(cluster_nodes):
+    *lost, survivor = nodes = cluster_nodes(3, **OPTIONS)
+    create(nodes)
+    fill(lost[0])
+    for node in lost:
+        node.kill()
+    admin("recover", place(survivor), "--give-up", survivor.host, "--yes")
+    survivor.restart()
+    for node in lost:
+        node.start()
+        ask(survivor, "CLUSTER", "MEET", node.host, node.port)
+        wait_for(lambda node=node: b"shardkv_phase:given-up" in ask(node, "INFO"), 60)
+        with node.client() as client:
+            assert client("GET", KEYS[0]).text.startswith("CLUSTERDOWN")
+    wait_for(lambda: run(printed(lost[0], "given-up")), 60)
+    assert ask(lost[1], "DBSIZE") == len(KEYS)
+    ask(lost[1], "CLUSTER", "RESET")
+    admin("add-node", place(lost[1]), place(survivor), "--replica", "--yes")
+    assert_healthy(survivor)
