@@ -8,7 +8,7 @@ import pytest
 
 from shardkv import __version__
 from tests.faults.world import World
-from tests.released.released import EighthReleasedNode, NinthReleasedNode
+from tests.released.released import EighthReleasedNode, NinthReleasedNode, TenthReleasedNode
 from tests.released.routing import answered_by
 from tests.support.forks import run_admin
 from tests.support.processes import Node, wait_for
@@ -61,6 +61,8 @@ class Shards(World):
     ("release", "durability", "order"),
     [
         (NinthReleasedNode, "quorum", (3, 0, 1, 2)),
+        (TenthReleasedNode, "quorum", (3, 0, 1, 2)),
+        pytest.param(TenthReleasedNode, "local", (5, 4, 3, 2, 1, 0), marks=pytest.mark.long),
         pytest.param(NinthReleasedNode, "local", (5, 4, 3, 2, 1, 0), marks=pytest.mark.long),
         pytest.param(NinthReleasedNode, "quorum", range(17, -1, -1), marks=pytest.mark.long),
         pytest.param(EighthReleasedNode, "quorum", (5, 4, 3, 2, 1, 0), marks=pytest.mark.long),
@@ -79,5 +81,7 @@ def test_no_write_is_lost(release, durability, order):
             if release is NinthReleasedNode:  # It can read the new nodes.conf, so a node can go back.
                 world.restart_each_as(release.command(), order[:1], writer)
                 world.wait_until_voters_record_sets(False)
+            elif release is TenthReleasedNode:
+                world.restart_each_as(release.command(), order, writer)
         assert set(writer.numbers) <= set(map(int, answered_by(world.servers, ("LRANGE", KEY, 0, -1))))
         world.check("--data")

@@ -12,6 +12,7 @@ from tests.support.namespaces import why_not
 
 from .deployments import DEPLOYMENTS
 from .handovers import lose_hosts_around_handovers
+from .lost_files import lose_files_of_one_host
 from .run import in_bouts, run
 
 
@@ -27,11 +28,12 @@ def main() -> int:
     wrong = False
     for name in [chosen.deployment] if chosen.deployment else DEPLOYMENTS:
         print(f"{name}, seed {chosen.seed}, {chosen.seconds:g} s", flush=True)
-        if DEPLOYMENTS[name].shares_hosts and why_not():
+        if (DEPLOYMENTS[name].shares_hosts or DEPLOYMENTS[name].loses_files) and why_not():
             print("  not run: the hosts need network namespaces")
             wrong = wrong or bool(chosen.deployment)
             continue
         strike = lose_hosts_around_handovers if DEPLOYMENTS[name].shares_hosts else in_bouts
+        strike = lose_files_of_one_host if DEPLOYMENTS[name].loses_files else strike
         verdict = run(DEPLOYMENTS[name], chosen.seed, partial(strike, chosen.seconds))
         print(verdict, flush=True)
         wrong = wrong or bool(verdict.anomalies)

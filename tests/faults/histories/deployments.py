@@ -23,6 +23,7 @@ class Deployment:
     #: the option that has the clients' port; another than ``port`` is given a free one
     entrance: str = "port"
     shares_hosts: bool = False
+    loses_files: bool = False  #: its faults are older disks and resets
 
     @property
     def hosts(self) -> tuple[str, ...]:
@@ -39,6 +40,7 @@ DEPLOYMENTS: Final = {
     "hosts": Deployment(
         3, 2, _SINGLE_ENDPOINT | {"durability": "quorum", "min_replicas_to_write": 1}, shares_hosts=True
     ),
+    "files": Deployment(1, 2, {"durability": "quorum", "min_replicas_to_write": 1}, "endpoint-port", loses_files=True),
     "disk": Deployment(3, 0, _SINGLE_ENDPOINT),
 }
 
