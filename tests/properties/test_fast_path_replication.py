@@ -12,7 +12,7 @@ from shardkv_testing.lone_cluster import LoneCluster
 
 from shardkv.config import Config
 from shardkv.engine.fast_path.replication import aof_marks
-from shardkv.engine.replication.primary_stream import PrimaryFeed
+from shardkv.engine.replication.primary_stream import Diverged, PrimaryFeed
 from shardkv.persist.aof.marks import MarkWriter
 from shardkv.resp.request_bytes import pack_request
 from tests.support.engine_client import EngineClient, FastPathClient
@@ -121,3 +121,12 @@ def test_the_marks_of_the_aof_are_the_same(steps: list[str]) -> None:
             client.pipeline(*requests(step))
         found = aof_marks(replication, replication.history, replication.propagation, compiled)
         assert found == plain.marks(replication.written(), replication.point())
+
+
+@pytest.mark.parametrize("kind", [FastPathClient, EngineClient])
+@pytest.mark.parametrize("text", ["RESTORE cart 0 damaged", "MULTI;SET a 1;RESTORE cart 0 damaged;EXEC"])
+def test_a_value_that_cannot_be_stored_ends_the_stream_and_is_named(kind: type[EngineClient], text: str) -> None:
+    client, feed = replica(kind)
+    with pytest.raises(Diverged, match="'RESTORE' cannot store the key b'cart'"):
+        feed.feed(b"".join(pack_request(tuple(words)) for words in requests(f"{text};SET later 1")))
+    assert b"later" not in set(client.db)

@@ -287,6 +287,6 @@ def test_a_command_that_fails_only_on_a_replica_is_logged_and_counted() -> None:
     primary("DEBUG", "REPLICATE", "no-such-command", "x")
     world.settle()
     told = [str(line) for kind, line in replica.world.asked if kind == "log" and "== CRITICAL ==" in str(line)]
-    assert ["'INCR'" in told[0], "'EXEC'" in told[1], "'no-such-command'" in told[2]] == [True] * 3
+    assert ["'INCR'" in told[0], "'APPEND'" in told[1], "'no-such-command'" in told[2]] == [True] * 3
     assert "unexpected_error_replies:3" in replica("INFO", "stats")
     assert replica.other()("GET", "fine") == "1"

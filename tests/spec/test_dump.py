@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.payload import sealed
 from shardkv.resp.numbers import INT64_MAX
 from tests.support.engine_client import EngineClient, refused
+from tests.support.lines import loaded_from
 
 CHECKSUM = "ERR DUMP payload version or checksum are wrong"
 
@@ -183,3 +185,20 @@ def test_restore_refuses_a_ttl_that_overflows(kv: EngineClient) -> None:
     with refused("ERR invalid expire time in 'restore' command"):
         kv("RESTORE", "k", INT64_MAX, kv("DUMP", "k"), "REPLACE")
     assert kv("GET", "k") == "v"
+
+
+def test_a_payload_without_a_checksum_is_restored_and_replicated_with_one(kv: EngineClient) -> None:
+    kv("RPUSH", "a", "x")
+    kv("FUNCTION", "LOAD", "#!lua name=shop\nredis.register_function('one', function() return 1 end)")
+    value, libraries, sent = dumped(kv, "a"), kv("FUNCTION", "DUMP"), kv.propagated()
+    kv("RESTORE", "b", 0, value[:-8] + bytes(8))
+    kv("FUNCTION", "RESTORE", libraries[:-8] + bytes(8), "FLUSH")
+    assert kv("LRANGE", "b", 0, -1) == ["x"]
+    assert sent[-2:] == [[b"RESTORE", b"b", b"0", value], [b"FUNCTION", b"RESTORE", libraries, b"FLUSH"]]
+    with refused("ERR Bad data format"):
+        kv("RESTORE", "c", 0, value[:3] + value[-10:-8] + bytes(8))
+
+
+def test_a_snapshot_with_a_value_of_an_unknown_type_names_its_key() -> None:
+    with pytest.raises(RdbFault, match="unknown value type 99, in the key b'cart'"):
+        loaded_from(b"REDIS0011\x63\4cart\1x\xff" + bytes(8), 100)

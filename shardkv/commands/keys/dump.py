@@ -14,7 +14,7 @@ from ...keyspace.blessings import bless_request
 from ...keyspace.extended_values import is_extended
 from ...persist.rdb.faults import PATH_HASH, RdbFault
 from ...persist.rdb.opcodes import MODULE_2, VALKEY_PATH_HASH, VERSION_FIELD_TIMES, VERSION_VALKEY, VERSION_VALKEY_READ
-from ...persist.rdb.payload import dump, load, split_blessing, unsealed
+from ...persist.rdb.payload import dump, load, split_blessing, unsealed, with_checksum
 from ...persist.rdb.versions import version_of
 from ...resp.numbers import INT64_MAX, parse_int
 from ...resp.replies import OK, Simple
@@ -103,7 +103,6 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
     payload, blesses = split_blessing(payload)
     if blesses:
         _check_blessing(ctx, name)
-        words = [*words[:3], payload, *words[4:]]
     opened = unsealed(payload)
     if opened is None:
         raise ReplyError("ERR DUMP payload version or checksum are wrong")
@@ -118,8 +117,10 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
         require_current_replicas(ctx, f"this kind of {held.type_name} value")
     require_replicas_for(ctx, held)
     recent = VERSION_FIELD_TIMES < opened[1] != VERSION_VALKEY and version_of(held) < opened[1]
-    if recent:  # replicas and the AOF get the lowest version that holds the value
-        words = [*words[:3], dump(held, ctx.config, name, whole=True), *words[4:]]
+    # Replicas and the AOF get the lowest version that holds the value.
+    payload = dump(held, ctx.config, name, whole=True) if recent else with_checksum(payload)
+    if is_rewritten := payload is not words[3]:
+        words = [*words[:3], payload, *words[4:]]
     if expires_at and not absolute:
         expires_at += ctx.now
         if expires_at > INT64_MAX:
@@ -138,7 +139,7 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
         ctx.expire_at(name, expires_at)
     if expires_at and not absolute:
         ctx.replicate(words[0], name, b"%d" % expires_at, *words[3:], b"ABSTTL")
-    elif recent or blesses:
+    elif is_rewritten:
         ctx.replicate(*words)
     if blesses or was_blessed:
         ctx.db.blessed.add(name)

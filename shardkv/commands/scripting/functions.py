@@ -13,6 +13,7 @@ from ...declaration.reach import Reach
 from ...declaration.spec import command, container
 from ...errors import ReplyError, WrongSubcommand
 from ...persist.rdb.libraries import dump_libraries, read_libraries
+from ...persist.rdb.payload import with_checksum
 from ...resp.replies import OK, SetReply, Simple
 from ...scripting.shebang import flag_names
 from ...state.context import Context
@@ -234,6 +235,8 @@ def function_restore(ctx: Context, words: list[bytes]) -> Simple:
         raise ReplyError("ERR DUMP payload version or checksum are wrong")
     with _changing_libraries(ctx):
         ctx.scripts.restore_libraries(codes, flush=policy == b"FLUSH", replace=policy == b"REPLACE")
+    if (payload := with_checksum(words[2])) is not words[2]:
+        ctx.replicate(*words[:2], payload, *words[3:])
     return OK
 
 

@@ -1,7 +1,8 @@
 """Replays an AOF, without gates, replies or propagation.
 
-A transaction runs only once its EXEC has been read. A command that fails is counted and skipped, as in Redis. An
-unknown command or database ends the replay, because continuing would produce different data.
+A transaction runs only once its EXEC has been read. An unknown command or database, or a value that cannot be stored
+(``failed_writes.py``), ends the replay, because continuing would produce different data. Any other command that fails
+is counted and skipped, as in Redis.
 """
 
 from __future__ import annotations
@@ -15,17 +16,21 @@ from ...persist.rdb.faults import PATH_HASH, more_databases
 from ...state.call import restore_call, save_call
 from ...state.ports import DataPlane
 from ...state.session import Session
+from .failed_writes import describe_loss
 
 if TYPE_CHECKING:
     from ..engine import Engine
 
 _DATABASE_DIGITS = 9
 _PATH_HASH_WRITES = ("PHSET", "PHMSET")
+_REWRITE_THERE = (
+    "load its module if it needs one, or delete it in the server that wrote the AOF, and rewrite the AOF there"
+)
 
 
 class ReplayFault(ValueError):
     """A command that cannot be replayed; ``index`` is its position in the batch. ``remedy`` is set if the file is
-    sound, and the node's options are at fault."""
+    sound, so that cutting it off would be no repair."""
 
     def __init__(self, index: int, reason: str, remedy: str = "") -> None:
         super().__init__(reason)
@@ -133,6 +138,11 @@ class Replay:
                 key = redact(self._engine.config, repr(words[1][:64]))
                 raise LookupError(f"The key {key} is {PATH_HASH},", "delete it in Valkey, and rewrite the AOF there")
             raise LookupError(f"Unknown command '{shown}'")
+        if command.subcommands and len(words) > 1:
+            if words[1].lower() not in command.subcommands:
+                shown = b" ".join(words[:2])[:64].decode("utf-8", "backslashreplace")
+                raise LookupError(f"Unknown command '{shown}'", "rewrite the AOF in the server that wrote it")
+            return command.subcommands[words[1].lower()]
         return command
 
     def _refuse(self, command: Command, words: list[bytes], error: ReplyError) -> None:
@@ -141,6 +151,8 @@ class Replay:
             raise LookupError(f"Unknown database {needed}", more_databases(self._engine.config, needed))
         if command.name == "select":
             raise LookupError(f"Unknown database {words[-1][:20].decode('utf-8', 'backslashreplace')}")
+        if loss := describe_loss(self._engine.config, command, words, error):
+            raise LookupError(loss, _REWRITE_THERE)
         if self._engine.config.propagation_error_behavior == "panic":
             raise LookupError(f"{error.text}: command '{command.name}' failed")
         self.refusals += 1

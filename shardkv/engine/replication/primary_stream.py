@@ -3,8 +3,8 @@
 A transaction is applied only once its EXEC has arrived, so the offset is always between commands or transactions.
 Applied bytes are passed on unchanged to sub-replicas. Nothing is applied during CLIENT PAUSE.
 
-An unknown command or option means that the primary is newer and the data have diverged. The replica then requests a
-full synchronization.
+An unknown command or option means that the primary is newer and the data have diverged. So does a value that cannot be
+stored (``failed_writes.py``). The replica then drops the link, and requests a full synchronization.
 
 While the stream is applied, no key counts as expired, all slots count as served, and the gates refuse nothing.
 """
@@ -17,7 +17,9 @@ from ...config.redaction import redact
 from ...errors import ReplyError
 from ...resp.parser import RequestParser
 from ...resp.sizes import request_size
+from ...state.clients.transactions import QueuedFailure
 from ...state.replication.upstream import Upstream
+from .failed_writes import describe_loss
 
 if TYPE_CHECKING:
     from ..engine import Engine
@@ -51,7 +53,7 @@ class CannotLog(Exception):
 
 
 class Diverged(StreamFault):
-    """The primary has sent a command that this node does not understand."""
+    """The primary has sent a command that this node does not understand, or a value that it cannot store."""
 
 
 class PrimaryFeed:
@@ -195,18 +197,24 @@ class PrimaryFeed:
         session.last_seen = engine.time.now
 
     def handle_failure(self, words: list[bytes], error: ReplyError) -> None:
-        """A command failed here. Raises Diverged if it is not understood."""
-        replication = self._engine.replication
+        """A command failed here. Raises Diverged if it is not understood, or if its value cannot be stored."""
+        replication, config = self._engine.replication, self._engine.config
+        if isinstance(error, QueuedFailure):
+            words = error.words
+        command = self._engine.commands.look_up(words)
+        if command is not None and command.name == "cluster|setslot":  # Valkey replicates it. It changes no key.
+            return
         replication.disagreed(words, error)
-        if error.text.startswith(_NOT_UNDERSTOOD) and words[0].upper() not in _NO_MATTER:
+        loss = None if command is None else describe_loss(config, command, words, error)
+        if loss or (error.text.startswith(_NOT_UNDERSTOOD) and words[0].upper() not in _NO_MATTER):
             if self.session.queue is not None:
                 self._engine.answer(self.session, [b"DISCARD"])
             replication.mark_diverged()
             shown = words[0][:64].decode("utf-8", "backslashreplace")
+            reason = loss or f"'{shown}' failed with '{redact(config, error.text[:200])}'"
             raise Diverged(
-                f"This node cannot follow its primary, which may be of a newer version: '{shown}' failed with "
-                f"'{redact(self._engine.config, error.text[:200])}'. It requests a full sync and cannot be promoted "
-                "until that is done."
+                f"This node cannot follow its primary, which may be of a newer version: {reason}. It requests a full "
+                "sync and cannot be promoted until that is done."
             )
 
 

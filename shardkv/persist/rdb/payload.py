@@ -63,16 +63,25 @@ def sealed(body: bytes, version: int = opcodes.VERSION_WRITTEN) -> bytes:
 
 
 def unsealed(payload: bytes) -> tuple[bytes, int] | None:
-    """A payload's body and version; None if the version is unsupported or the checksum is wrong."""
+    """A payload's body and version; None if the version is unsupported or the checksum is wrong. A checksum of zero
+    means that there is none."""
     end = len(payload) - _FOOTER
     if end < 0:
         return None
     (version,) = _VERSION.unpack_from(payload, end)
     (crc,) = _CRC.unpack_from(payload, end + _VERSION.size)
     known = 1 <= version <= opcodes.VERSION_READ or version in opcodes.VERSIONS_VALKEY
-    if not known or crc64(memoryview(payload)[: -_CRC.size]) != crc:
+    if not known or (crc and crc64(memoryview(payload)[: -_CRC.size]) != crc):
         return None
     return payload[:end], version
+
+
+def with_checksum(payload: bytes) -> bytes:
+    """The payload itself, or a copy with a checksum if it has none. Older replicas refuse a payload without one."""
+    if not payload.endswith(bytes(_CRC.size)):
+        return payload
+    body = payload[: -_CRC.size]
+    return body + _CRC.pack(crc64(body))
 
 
 def load(body: bytes, version: int, config: Config) -> Any:

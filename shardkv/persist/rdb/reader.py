@@ -172,7 +172,7 @@ class RdbReader:
                 elif kind < opcodes.FIRST_OPCODE:
                     decode = decoders.get(kind)
                     if decode is None:
-                        raise Malformed(f"unknown value type {kind}")
+                        raise Malformed(f"unknown value type {kind}{_in_key(config, data, at + 1)}")
                     length = data[at + 1]
                     if length < 64:
                         begin = at + 2
@@ -340,6 +340,15 @@ class RdbReader:
         self._need = need - start
         if self._held > _LARGE:
             self._need = max(self._need, self._held * 3 // 2)
+
+
+def _in_key(config: Config, data: bytes, at: int) -> str:
+    """The words that name the key at this position in an error; none if no whole key can be read there."""
+    try:
+        key, end = read_string(data, at)
+    except (Malformed, Short, IndexError):
+        return ""
+    return f", in the key {redact(config, repr(key[:64]))}" if end <= len(data) else ""
 
 
 def _other(data: bytes, at: int, kind: int) -> tuple[Event, int]:

@@ -30,6 +30,25 @@ def separate_replies(replies: list[bytes | EncodedParts]) -> list[Encoded | Enco
     return [Encoded(reply) if isinstance(reply, bytes) else reply for reply in replies]
 
 
+class QueuedFailure(ReplyError):
+    """The error of a command inside a transaction, with that command's words."""
+
+    def __init__(self, text: str, words: list[bytes]) -> None:
+        super().__init__(text)
+        self.words = words
+
+
+def queued_failures(
+    queue: list[tuple[Command, list[bytes]]], replies: list[bytes | EncodedParts]
+) -> list[QueuedFailure]:
+    """The errors among the replies of a transaction."""
+    return [
+        QueuedFailure(reply[1:-2].decode(errors="replace"), queue[index][1])
+        for index, reply in enumerate(replies)
+        if isinstance(reply, bytes) and reply.startswith(b"-")
+    ]
+
+
 class Transactions:
     """Implements MULTI, EXEC and WATCH on one node. Each session holds its own queue and watched keys."""
 
@@ -113,9 +132,9 @@ class Transactions:
             replies = self._inside.execute(session, queue, self.run_queued)
         else:
             replies = [self.run_queued(session, command, words) for command, words in queue]
-        joined = [reply for reply in replies if isinstance(reply, bytes)]
         if session.is_primary:  # A primary gets no replies, but errors show that the data have diverged.
-            return [ReplyError(reply[1:-2].decode(errors="replace")) for reply in joined if reply.startswith(b"-")]
+            return queued_failures(queue, replies)
+        joined = [reply for reply in replies if isinstance(reply, bytes)]
         if len(joined) < len(replies) or sum(map(len, joined)) >= self._instruments.large_reply:
             return separate_replies(replies)
         return Encoded(b"*%d\r\n%b" % (len(replies), b"".join(joined)))

@@ -115,7 +115,13 @@ def test_a_primary_that_lies_costs_nothing_but_a_line(fault: str, load: str) -> 
 
 @pytest.mark.parametrize(
     "unknown",
-    [["NEWSET", "a", "1"], ["SET", "a", "1", "IFNEWER", "7"], ["SELECT", "99"], ["MULTI", "NEWSET", "EXEC"]],
+    [
+        ["NEWSET", "a", "1"],
+        ["SET", "a", "1", "IFNEWER", "7"],
+        ["SELECT", "99"],
+        ["MULTI", "NEWSET", "EXEC"],
+        ["RESTORE", "a", "0", "damaged"],
+    ],
     ids=" ".join,
 )
 def test_a_replica_that_does_not_understand_its_primary_logs_it_and_requests_a_full_sync(

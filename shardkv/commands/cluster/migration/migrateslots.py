@@ -160,6 +160,8 @@ def cluster_cancelslotmigrations(ctx: Context) -> Reply:
 )
 def cluster_syncslots(ctx: Context, words: list[bytes]) -> Reply:
     """An internal command that nodes use for atomic slot migration."""
+    if ctx.session.is_primary:  # Redis and Valkey note the state of a migration in their stream. It changes no key.
+        return OK
     port = cluster_port(ctx)
     word, rest = words[2].upper(), words[3:]
     if word == b"BEGIN" and len(rest) == 3:

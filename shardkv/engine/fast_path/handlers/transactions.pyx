@@ -5,11 +5,10 @@ from cpython.object cimport PyObject, PyTypeObject
 from libc.string cimport memcpy
 
 from ....state.call import Call
-from ....state.clients.transactions import separate_replies
+from ....state.clients.transactions import QueuedFailure, separate_replies
 from ....state.session import NAME_BYTES, Session
 from ....resp.replies import Encoded
 from ....commands import TABLE
-from ....errors import ReplyError
 from ....keyspace.database import Database
 from ....keyspace.hash_slots cimport slot_of
 from ....keyspace.table.compact cimport Entry, Key, KeyTable, expiry_of, find_entry
@@ -182,8 +181,8 @@ cdef class Executor:
         """Apply a primary's transaction. Keep only its errors, which show that the data have diverged."""
         cdef list replies = self.nested.execute(client, queue, self.run_queued)
         self.fast_path.failure = [
-            ReplyError(reply[1 : len(reply) - 2].decode(errors="replace"))
-            for reply in replies
+            QueuedFailure(reply[1 : len(reply) - 2].decode(errors="replace"), queue[index][1])
+            for index, reply in enumerate(replies)
             if isinstance(reply, bytes) and (<char *>reply)[0] == c"-"
         ]
 
