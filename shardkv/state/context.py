@@ -18,6 +18,7 @@ from ..keyspace.database import CHECKED_OUT_MAX
 from ..keyspace.extended_values import EXTENDED_TYPES
 from ..keyspace.lazy_free import LONG
 from ..keyspace.slots import key_slot
+from ..resp.encoder import LARGE
 from ..resp.numbers import INT64_MAX, INT64_MIN
 from ..resp.replies import NO_REPLY
 from ..values.stored import type_name
@@ -151,8 +152,16 @@ class Context(Call):
         if type(value) is int:
             return b"%d" % value
         if type(value) is bytearray:
-            return bytes(value)
+            return self.share_string(key, value)
         raise WrongType
+
+    def share_string(self, key: bytes, value: bytearray) -> bytes:
+        """A copy of the string at a key, for a reply. A large copy replaces the stored value, so that all readers up to
+        the next write share it."""
+        text = bytes(value)
+        if len(text) > LARGE:
+            self.db.values[key_slot(key)].put(key, text)
+        return text
 
     def admits(self, elements: int) -> bool:
         """Whether a reply with this many elements can fit the output buffer limit. If not, the client is closed before

@@ -1,6 +1,7 @@
 """String values: ``bytes`` as they were set, ``int`` after the INCR family, ``bytearray`` after APPEND and SETRANGE.
 
-A ``bytearray`` grows and changes in place, so that a large string that is built piece by piece is never copied whole.
+A ``bytearray`` grows and changes in place, so that a large string that is built piece by piece is not copied each time.
+It becomes ``bytes`` again when a client reads all of it (``Context.share_string``).
 """
 
 from __future__ import annotations

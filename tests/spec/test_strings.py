@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from shardkv.config import Config
+from tests.support.accounting import assert_counted
 from tests.support.engine_client import BEGIN, EngineClient, refused
 
 WRONGTYPE = "WRONGTYPE Operation against a key holding the wrong kind of value"
@@ -298,3 +299,20 @@ def test_string_commands_publish_events_and_propagate(
     kv(*request_.split())
     assert [event for event, _ in told] == events.split()
     assert [b" ".join(words).decode() for words in propagated] == ([sent] if sent else [])
+
+
+@pytest.mark.parametrize("read", ["GET k", "MGET k", "GETEX k", "GETRANGE k 0 -1"])
+@pytest.mark.parametrize("write", ["APPEND k x", "SETRANGE k 5 x", "SETBIT k 1 1", "BITFIELD k INCRBY u8 0 1"])
+def test_readers_share_a_large_string_up_to_its_next_change(kv: EngineClient, read: str, write: str) -> None:
+    kv.pipeline(["SETRANGE", "k", 99_999, b"\0"], ["EXPIRE", "k", 9])
+    first, second, later, sent = kv.other(), kv.other(), kv.other(), kv.propagated()
+    first.send(*read.split())
+    second.send(*read.split())
+    assert sent == []
+    assert_counted(kv)
+    kv(*write.split())
+    later.send(*read.split())
+    one, two, three = (max(client.session.out, key=len) for client in (first, second, later))
+    assert one is two
+    assert one == bytes(100_000) != three
+    assert kv("TTL", "k") == 9

@@ -333,3 +333,31 @@ def test_the_keys_of_a_refused_command_can_be_hidden_from_the_log(tmp_path: Path
     log.load(config)
     (line,) = [line for line in log.told if "LPUSH" in line]
     assert ("ada" not in line) == hidden
+
+
+@pytest.mark.parametrize("in_transaction", [False, True])
+@pytest.mark.parametrize(
+    ("line", "named"),
+    [
+        (b"RESTORE cart 0 damaged", "'RESTORE' cannot store the key b'cart'"),
+        (b"SET cart 1 IFNEWER 7", "'SET' cannot store the key b'cart'"),
+        (b"JSON.SET cart $ {", "the key b'cart'"),
+        (b"BF.LOADCHUNK cart 1 damaged", "the key b'cart'"),
+        (b"FUNCTION RESTORE damaged", "a function library"),
+        (b"CLUSTER FLUSHSLOT 3", "Unknown command 'CLUSTER FLUSHSLOT'"),
+    ],
+)
+def test_a_write_that_cannot_be_stored_stops_the_load(tmp_path, line, named, in_transaction) -> None:
+    content = SET_A + MULTI * in_transaction + encode([line.split()]) + EXEC * in_transaction + SET_B
+    log = Log(tmp_path, b"", content)
+    text = _refused(log)
+    assert named in text
+    assert "--fix" not in text
+    assert log.file(1) == content
+
+
+def test_a_string_may_outgrow_the_limit_for_clients(tmp_path: Path) -> None:
+    config = Config()
+    config.assign(Config.proto_max_bulk_len, 2**20)
+    log = Log(tmp_path, encode([[b"SETRANGE", b"a", b"2000000", b"x"], [b"APPEND", b"a", b"y"]]))
+    assert log.load(config)("STRLEN", "a") == 2_000_002

@@ -36,7 +36,7 @@ def held_string(ctx: Context, name: bytes) -> StringValue | None:
 
 
 def _refuse_if_too_long(ctx: Context, length: int) -> None:
-    if length > ctx.config.proto_max_bulk_len:
+    if length > ctx.config.proto_max_bulk_len and not ctx.applying_stream:
         raise ReplyError("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
 
 
@@ -66,6 +66,8 @@ def mget(ctx: Context, *names: bytes) -> list[bytes | None]:
         held = ctx.lookup_read(name)
         if held is None or type(held) is bytes:
             found.append(held)
+        elif type(held) is bytearray:
+            found.append(ctx.share_string(name, held))
         else:
             found.append(string_bytes(held) if type(held) in STRING_TYPES else None)
     return found
@@ -91,6 +93,8 @@ def strlen(ctx: Context, name: bytes) -> int:
 def getrange(ctx: Context, name: bytes, start: int, end: int) -> bytes:
     """Returns the bytes of a string between two inclusive offsets; negative ones count from the end."""
     held = held_string(ctx, name)
+    if type(held) is bytearray and start == 0 and (end == -1 or end >= len(held) - 1 >= 0):
+        return ctx.share_string(name, held)
     return b"" if held is None else substring(held, start, end)
 
 

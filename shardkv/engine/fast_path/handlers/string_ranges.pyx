@@ -7,7 +7,7 @@ from cpython.bytearray cimport PyByteArray_CheckExact, PyByteArray_GET_SIZE, PyB
 from cpython.object cimport PyObject
 from libc.string cimport memcpy
 
-from ....keyspace.table.compact cimport AS_TEXT, value_of, value_size_of
+from ....keyspace.table.compact cimport AS_TEXT, EMBEDDED_MAX, value_of, value_size_of
 from ....values.kernels import common_subsequence
 from ..borrowed cimport PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, Py_XDECREF
 from ..core cimport FastPath
@@ -45,6 +45,8 @@ cdef int getrange(FastPath fast_path, Request *request) except -1:
         return add_reply_bulk(fast_path, b"", 0) if count_miss(fast_path) else FALLBACK
     if not view_string(request, &text, &size) or size > STRING_MOST:
         return FALLBACK
+    if size > EMBEDDED_MAX and start == 0 and (end == -1 or end >= size - 1):
+        return FALLBACK  # Python sends a whole large string without a copy.
     fast_path.hits += 1
     record_access(fast_path, request)
     if start < 0 and end < 0 and start > end:
