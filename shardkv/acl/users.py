@@ -24,8 +24,6 @@ _RULE_BYTES: Final = 300
 
 def _hint(word: bytes) -> str:
     """A hint about a common mistake in a line that starts with ``word``."""
-    if word.startswith(b"#"):
-        return " (an ACL file has no comments)"
     return " (a no-break space does not separate arguments)" if to_bytes(NO_BREAK) in word else ""
 
 
@@ -163,7 +161,7 @@ class Users:
                     roles.declare(*words[1:])
                 except RuleFault as fault:
                     faults.append(f"{source}:{number}: {fault.reason}. ")
-            elif words != [b""]:
+            elif words != [b""] and not words[0].startswith(b"#"):
                 user = self._read_line(words, f"{source}:{number}", number, found, faults, roles)
                 if user is not None:
                     found[user.name] = user

@@ -224,6 +224,17 @@ class Choice(Kind[str]):
         return value
 
 
+class ChoiceOrLevel(Choice):
+    """One of a few words as in Valkey, or a number as in Redis."""
+
+    @property
+    def label(self) -> str:
+        return f"{super().label} \\| a level"
+
+    def parse(self, words: Sequence[str]) -> str:
+        return words[0] if words[0].isascii() and words[0].isdigit() else super().parse(words)
+
+
 class Switches(Kind[tuple[str, ...]]):
     """``no`` (the empty tuple), or any of a few words."""
 

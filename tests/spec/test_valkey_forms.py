@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from shardkv.config import conffile
+from shardkv.config import ConfigFault, conffile
 from shardkv.engine.modules.tables import load_config
 from shardkv.errors import ReplyError
 from shardkv.persist.rdb.payload import sealed
@@ -74,3 +74,21 @@ def test_a_payload_of_version_81_is_restored_unless_it_is_a_path_hash(kv: Engine
         kv("RESTORE", "k", 0, sealed(b"\x17\1\1p\1\1f\1v", 81), "REPLACE")
     assert kv("GET", "k") == "x"
     assert sent == [[b"RESTORE", b"k", b"0", sealed(b"\0\1x")]]
+
+
+def test_an_acl_file_may_have_comments() -> None:
+    kv = configured("aclfile users.acl")
+    kv.world.users_file = "# the shop\r\nuser app on nopass\r\n \t#user former on\r\n#"
+    kv("ACL", "LOAD")
+    assert kv("ACL", "USERS") == ["app", "default"]
+
+
+def test_options_of_redis_8_12_are_accepted_unless_they_ask_for_a_protection() -> None:
+    kv = configured(
+        'cluster-bus-port-protected-mode no\ntls-expected-peer-name ""\n'
+        "repl-compression 3\nrepl-compression-max-latency 50"
+    )
+    assert [option.name for option in kv.engine.config.idle()] == ["repl-compression", "repl-compression-max-latency"]
+    for line in ("cluster-bus-port-protected-mode yes", "tls-expected-peer-name nodes", "repl-compression fast"):
+        with pytest.raises(ConfigFault, match=line):
+            configured(line)

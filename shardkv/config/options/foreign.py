@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from ..kinds import LONG_MAX, Choice, Flag, Integer, MemoryOrPercent, Text
+from ..kinds import LONG_MAX, Choice, ChoiceOrLevel, Flag, Integer, MemoryOrPercent, Text
 from ..listkinds import Ignored, Lines
 from ..schema import IMMUTABLE, OWN, Option, Table
 
@@ -13,6 +13,8 @@ _CERTIFICATE: Final = "a node has one certificate"
 _PRIORITY: Final = "clients have no priorities"
 _HOT_KEYS: Final = "HOTKEYS START takes such settings as arguments"
 _GROUPS: Final = "OpenSSL's default groups are used"
+_PEER_NAME: Final = "a node checks who has signed the certificate of a peer, but not its name"
+_BUS: Final = "a node does not insist on a protected bus; protect it with cluster-auth-secret or tls-cluster"
 
 
 def _hidden(doc: str) -> Option[None]:
@@ -37,11 +39,31 @@ class Foreign(Table, title="other options of Redis and Valkey", scope=OWN):
         check=lambda value: _GROUPS if value else None,
         no_effect=_GROUPS,
     )
+    tls_expected_peer_name = Option(
+        Text(),
+        "",
+        "The name that the certificates of other nodes must have.",
+        check=lambda value: _PEER_NAME if value else None,
+        no_effect=_PEER_NAME,
+    )
+    cluster_bus_port_protected_mode = Option(
+        Flag(),
+        False,
+        "Whether a cluster node refuses to run without TLS on the bus.",
+        check=lambda value: _BUS if value else None,
+        no_effect=_BUS,
+    )
     tls_alt_cert_file = Option(Text(), "", "A second certificate.", no_effect=_CERTIFICATE)
     tls_alt_key_file = Option(Text(), "", "The private key of the second certificate.", no_effect=_CERTIFICATE)
     tls_alt_key_file_pass = Option(Text(), "", "The passphrase of that key.", sensitive=True, no_effect=_CERTIFICATE)
     repl_compression = Option(
-        Choice("no", "yes", "lz4", "zstd"), "no", "How the replication stream is compressed.", no_effect="it never is"
+        ChoiceOrLevel("no", "yes", "lz4", "zstd"),
+        "no",
+        "How the replication stream is compressed.",
+        no_effect="it never is",
+    )
+    repl_compression_max_latency = Option(
+        Integer(0), 100, "How long compression may delay the replication stream.", no_effect="it is never compressed"
     )
     repl_throttling_enabled = Option(
         Flag(), False, "Whether writes slow down for a lagging replica.", no_effect="Valkey's throttling is absent"
