@@ -30,6 +30,10 @@ class Subscriber(Hashable, Protocol):
     def shard_channels(self) -> dict[bytes, None]:
         """Names of shard channels."""
 
+    @property
+    def subscribed_as(self) -> dict[tuple[ChannelKind, bytes], bytes]:
+        """The users who have made some of these subscriptions."""
+
 
 S = TypeVar("S", bound=Subscriber)
 
@@ -105,6 +109,8 @@ class Channels(Generic[S]):
         return dropped
 
     def _remove(self, subscriber: S, name: bytes, kind: ChannelKind) -> None:
+        if subscriber.subscribed_as:
+            subscriber.subscribed_as.pop((kind, name), None)
         held = self._subscribers[kind]
         subscribers = held[name]
         del subscribers[subscriber]

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from ..acl.user import User
     from ..declaration.spec import Command
     from ..keyspace.database import Database
+    from ..pubsub.channels import ChannelKind
     from ..pubsub.tracking import Tracking
     from ..replication.primary import Replica
 
@@ -139,6 +140,8 @@ class Session:
     patterns: SharedField[dict[bytes, None]] = field(default_factory=dict)
     shard_channels: SharedField[dict[bytes, None]] = field(default_factory=dict)
     subscribed_bytes: SharedField[int] = 0  #: the memory that all three take
+    #: the subscriptions that it has made before it logged in as another user, each with the name of its maker
+    subscribed_as: dict[tuple[ChannelKind, bytes], bytes] = field(default_factory=dict, kw_only=True)
     tracking: SharedField[Tracking | None] = None
     # ---- waiting
     blocked: SharedField[Blocked | None] = None
@@ -233,6 +236,7 @@ class Session:
             and not self.asking
             and not self.no_touch
             and not self.imports
+            and not self.subscribed_as
             and (self.tracking is None or not self.tracking.caching)
             and not self.postponed
             and not self.close_after_reply

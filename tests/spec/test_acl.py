@@ -489,3 +489,35 @@ def test_client_list_shows_the_user_and_client_kill_filters_by_it(kv: EngineClie
     assert ada.session.closed
     with refused("ERR No such user 'eve'"):
         kv("CLIENT", "KILL", "USER", "eve")
+
+
+# ---- subscriptions of a client that has changed its user
+
+
+def subscriber_of_two_users(kv: EngineClient, verb: str) -> EngineClient:
+    client = as_user(kv, "+@all", "&news")
+    kv("ACL", "SETUSER", "bob", "on", "nopass", "+@all", "&news")
+    client.pipeline(["HELLO", 3], [verb, "news"], ["AUTH", "default", "any"], ["AUTH", "bob", "any"])
+    return client
+
+
+@pytest.mark.parametrize("verb", ["SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"])
+@pytest.mark.parametrize("change", ["DELUSER ada", "SETUSER ada resetchannels", "LOAD"])
+def test_a_subscription_ends_with_the_rights_of_the_user_who_made_it(kv: EngineClient, verb: str, change: str) -> None:
+    kv.engine.config.assign(Config.aclfile, "users.acl")
+    kv.world.users_file = "user bob on nopass +@all &*"
+    client = subscriber_of_two_users(kv, verb)
+    kv("ACL", "SETUSER", "ada", "-get")
+    assert not client.session.closed
+    kv("ACL", *change.split())
+    assert client.session.closed
+
+
+@pytest.mark.parametrize("end", ["UNSUBSCRIBE", "RESET"])
+def test_a_subscription_that_is_made_anew_belongs_to_the_new_user(kv: EngineClient, end: str) -> None:
+    client = subscriber_of_two_users(kv, "SUBSCRIBE")
+    assert not client.session.on_fast_path  # Its UNSUBSCRIBE does not know the makers.
+    client.pipeline([end], ["SUBSCRIBE", "news"])
+    kv("ACL", "DELUSER", "ada")
+    assert kv("PUBLISH", "news", "x") == 1
+    assert client.session.on_fast_path

@@ -15,6 +15,7 @@ class Listener:
         self.channels: dict[bytes, None] = {}
         self.patterns: dict[bytes, None] = {}
         self.shard_channels: dict[bytes, None] = {}
+        self.subscribed_as: dict[tuple[ChannelKind, bytes], bytes] = {}
 
 
 NAMES = st.sampled_from([b"a", b"ab", b"b", b"a*", b"*", b""])

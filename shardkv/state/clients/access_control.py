@@ -19,6 +19,7 @@ from ...config.quoting import to_bytes
 from ...declaration.rights import channels_of, keys_of, refusal_text
 from ...declaration.spec import Command
 from ...errors import ReplyError
+from ...pubsub.channels import ChannelKind, own_names
 from ..batch_time import BatchTime
 from ..call import Call
 from .client_info import client_line
@@ -85,6 +86,10 @@ class Access:
         if user is None and not node_login.is_node(name, password, secrets):
             self._note(session, Reason.AUTH, self._call.words[0], name)
             return False
+        if session.subscribed and session.user is not None and session.user is not user:
+            for kind in ChannelKind:
+                for channel in own_names(session, kind):
+                    session.subscribed_as.setdefault((kind, channel), session.user.name)
         session.user = user
         session.authenticated = True
         session.refresh()
@@ -191,13 +196,14 @@ class Access:
     def settle(self, planned: User) -> None:
         """Store a new or changed user, and close its subscribers that have lost a channel."""
         user = self.users.settle(planned)
-        self._end_subscribers([session for session in self._connected() if session.user is user], user)
+        self._end_subscribers(session for session in self._connected() if session.user is user or session.subscribed_as)
         self._refresh()
 
     def remove(self, names: Iterable[bytes]) -> int:
-        """Delete users and close their clients. Returns how many were deleted."""
+        """Delete users, and close their clients and all who have subscribed as them. Returns how many were deleted."""
         removed = [user for user in map(self.users.remove, names) if user is not None]
         self._close_clients([session for session in self._connected() if session.user in removed])
+        self._end_subscribers(session for session in self._connected() if session.subscribed_as)
         return len(removed)
 
     def replace(self, users: Iterable[User]) -> None:
@@ -212,7 +218,7 @@ class Access:
                 self._close_clients([session])
             else:
                 session.user = user
-                self._end_subscribers([session], user)
+        self._end_subscribers(self._connected())
         self._refresh()
 
     def use_catalog(self, catalog: Catalog) -> None:
@@ -225,11 +231,23 @@ class Access:
         self.users.set_default_password(password)
         self._refresh()
 
-    def _end_subscribers(self, sessions: list[Session], user: User) -> None:
+    def _end_subscribers(self, sessions: Iterable[Session]) -> None:
         for session in sessions:
-            channels = [*session.channels, *session.shard_channels]
-            if session.subscribed and not user.keeps_subscriptions(channels, session.patterns):
+            if session.subscribed and not self._keeps_subscriptions(session):
                 self._sessions.kill(session)
+
+    def _keeps_subscriptions(self, session: Session) -> bool:
+        """Whether the user who has made each subscription still exists, and may still make it."""
+        current = None if session.user is None else session.user.name
+        for kind in ChannelKind:
+            for name in own_names(session, kind):
+                if (maker := session.subscribed_as.get((kind, name), current)) is None:
+                    continue
+                user = self.users.get(maker)
+                channels, patterns = ([], [name]) if kind is ChannelKind.PATTERN else ([name], [])
+                if user is None or not user.keeps_subscriptions(channels, patterns):
+                    return False
+        return True
 
     def _close_clients(self, sessions: Iterable[Session]) -> None:
         for session in sessions:
