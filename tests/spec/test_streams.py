@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from tests.support.engine_client import BEGIN, EngineClient, decode, plain, refused
+from tests.support.lines import ask, replayed
 
 A_GROUP_IS_GONE = "NOGROUP No such key 'x' or consumer group 'g' in XREADGROUP with GROUP option"
 
@@ -413,3 +414,15 @@ def test_xgroup_caps_entriesread_at_the_number_of_added_entries(kv: EngineClient
     assert kv("XINFO", "GROUPS", "new")[0][9] == 0
     kv("XGROUP", "SETID", "s", "g", 0, "ENTRIESREAD", 7)
     assert kv("XINFO", "GROUPS", "s")[0][9] == 1
+
+
+def test_xsetid_gives_no_group_a_negative_lag(kv: EngineClient) -> None:
+    sent = kv.propagated()
+    kv.pipeline(*(["XADD", "s", number, "a", 1] for number in range(1, 11)))
+    ask(
+        kv,
+        "XGROUP CREATE s g 0; XREADGROUP GROUP g c COUNT 8 STREAMS s >; XTRIM s MAXLEN 5; XSETID s 10 ENTRIESADDED 5",
+    )
+    for copy in (kv, replayed(sent)):
+        assert copy("XINFO", "GROUPS", "s")[0][-4:] == ["entries-read", 5, "lag", 0]
+    assert ask(kv, "XREADGROUP GROUP g c STREAMS s >; XINFO GROUPS s")[1][0][-2:] == ["lag", 0]

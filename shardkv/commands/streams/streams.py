@@ -21,6 +21,7 @@ from ...values.streams.ids import MAX_ID, format_id
 from ...values.streams.nodes import ENTRY_BYTES_MAX
 from ...values.streams.producers import content_id
 from ..server.digest import digests, mix
+from .claims import position_words
 from .idempotence import IDMP, current_producers, own_producers
 from .ids import entry_replies, find_stream, notice, parse_end, parse_id, parse_start, read_stream
 from .trimming import REFERENCES, TRIM, TRIM_WITH_REFERENCES, TrimOptions, read_trim
@@ -186,8 +187,20 @@ def xsetid(ctx: Context, words: list[bytes]) -> Simple:
         held.entries_added = added
     if max_deleted:
         held.max_deleted_id = max_deleted
+    if added is not None and not ctx.applying_stream:
+        _limit_entries_read(ctx, words, held)
     notice(ctx, words[1], "xsetid")
     return OK
+
+
+def _limit_entries_read(ctx: Context, words: list[bytes], held: StreamValue) -> None:
+    """No group can have read more entries than were added. Replicas are told, because older ones lack this rule."""
+    ahead = {name: group for name, group in held.groups.items() if group.entries_read > held.entries_added}
+    if ahead:
+        ctx.replicate(*words)
+    for name, group in ahead.items():
+        group.entries_read = held.entries_added
+        ctx.replicate(*position_words(words[1], name, group))
 
 
 # ---- deleting

@@ -62,4 +62,4 @@ class Progress:
         read = group.entries_read
         if read == UNKNOWN or self.has_gap_after(group.last_id):
             read = self.entries_up_to(group.last_id)
-        return None if read == UNKNOWN else self.entries_added - read
+        return None if read == UNKNOWN else max(0, self.entries_added - read)

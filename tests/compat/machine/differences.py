@@ -304,6 +304,12 @@ def _equally_far(case: Case) -> bool:
 
 OURS: Final = (
     Difference(
+        "negative lag",
+        "before 8.12 a group can have read more entries than were added",
+        telling=lambda name, words: not {b"ENTRIESADDED", b"ENTRIESREAD"}.isdisjoint(map(bytes.upper, words)),
+        after=lag_apart,
+    ),
+    Difference(
         "MOVE with a further word",
         "it may be REPLACE, so a transaction queues the request",
         lambda case: case.name == "MOVE" and len(case.words) > 3 and case.ours == "QUEUED",
