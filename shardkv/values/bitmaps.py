@@ -1,6 +1,9 @@
 """The bitmap type: the offsets of the ones as a Roaring bitmap, and the length that a string of these bits would have.
 
 pyroaring is imported for the first bitmap. It keeps each range of 65,536 bits that has a one in a *container*.
+
+This module works around three faults of the library. ``contains_range`` overlooks missing containers. An iterator that
+starts beyond the last one is never freed. Its statistics leave out the spare capacity of containers.
 """
 
 from __future__ import annotations
@@ -34,6 +37,8 @@ _MIRRORED_INVERTED: Final = _MIRRORED[::-1]
 #: About what a bitmap and each container take beside their data, in bytes.
 _OBJECT_BYTES: Final = 400
 _CONTAINER_OVERHEAD: Final = 96
+#: A cleared one leaves two spare bytes in an array. They are freed when they may be a quarter of the counted memory.
+_BYTES_PER_CLEARED: Final = 8
 
 
 def _roaring() -> type[BitMap64]:
@@ -42,10 +47,15 @@ def _roaring() -> type[BitMap64]:
     return BitMap64
 
 
+def _without_spare_capacity(ones: BitMap64) -> BitMap64:
+    """A copy that takes only the memory that it needs. ``shrink_to_fit`` is missing in pyroaring 1.0."""
+    return _roaring().deserialize(ones.serialize())
+
+
 class BitmapValue:
     """``length`` is in bytes, and no one lies beyond it."""
 
-    __slots__ = ("_bytes", "_changes_left", "_ones", "length")
+    __slots__ = ("_bytes", "_changes_left", "_cleared", "_ones", "length")
 
     type_name: Final = "bitmap"
     encoding: Final = "bitmap-roaring"
@@ -55,6 +65,7 @@ class BitmapValue:
         self._ones = _roaring()() if ones is None else ones
         self._bytes = 0  #: the memory at the last measurement
         self._changes_left = -1  #: how many bits may change before the next measurement
+        self._cleared = 0  #: how many ones were cleared since the spare capacity was last freed
 
     @classmethod
     def of(cls, text: Text) -> BitmapValue:
@@ -95,11 +106,12 @@ class BitmapValue:
     def offsets(self, bit: int, first: int, last: int) -> Iterator[int]:
         """The offsets of the ones or of the zeros in a range, in ascending order."""
         if bit:
-            yield from takewhile(last.__ge__, self._ones.iter_equal_or_larger(first))
+            if self._ones and first <= self._ones.max():
+                yield from takewhile(last.__ge__, self._ones.iter_equal_or_larger(first))
             return
         for start in range(first, last + 1, _CONTAINER_BITS):
             end = min(last + 1, start + _CONTAINER_BITS)
-            if not self._ones.contains_range(start, end):
+            if self.count(start, end - 1) < end - start:
                 yield from self._part(start, end).flip(start, end)
 
     def _part(self, start: int, end: int) -> BitMap64:
@@ -118,8 +130,16 @@ class BitmapValue:
     def set_field(self, offset: int, width: int, number: int) -> None:
         """Write a number, a negative one as its two's complement, into ``width`` bits within the length."""
         for place in range(width):
-            (self._ones.add if number >> place & 1 else self._ones.discard)(offset + width - 1 - place)
+            at = offset + width - 1 - place
+            if number >> place & 1:
+                self._ones.add(at)
+            elif at in self._ones:
+                self._ones.discard(at)
+                self._cleared += 1
         self._changes_left -= width
+        if self._cleared * _BYTES_PER_CLEARED > max(self._bytes, _OBJECT_BYTES):
+            self._ones, self._cleared = _without_spare_capacity(self._ones), 0
+            self.memory()  # A value that was never measured would otherwise be rebuilt again soon.
 
     @classmethod
     def combined(cls, operation: str, sources: Sequence[BitmapValue]) -> BitmapValue:
@@ -137,7 +157,7 @@ class BitmapValue:
         else:
             rest = reduce(or_, others)
             ones = first - rest if operation == "DIFF" else rest - first if operation == "DIFF1" else first & rest
-        return cls(length, ones)
+        return cls(length, _without_spare_capacity(ones))
 
     # ---- for the keyspace
 
@@ -160,7 +180,7 @@ class BitmapValue:
         """The content, in a form that does not depend on the kinds of the containers."""
         yield b"%d" % self.length
         end = 0
-        while (first := next(self._ones.iter_equal_or_larger(end), None)) is not None:
+        while (first := next(self.offsets(1, end, 8 * self.length), None)) is not None:
             end = (first | _CONTAINER_BITS - 1) + 1
             part = self._part(first, end)
             if len(part) <= _ARRAY_MAX:  # An array and runs can be equally short, and would both stay as they are.

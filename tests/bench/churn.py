@@ -1,7 +1,8 @@
 """A churn of all types: does resident memory after each FLUSHALL stay level?
 
 ``python -m tests.bench.churn --minutes 30``. Each round fills a node with the example requests of the boundary tests,
-valid and invalid, alone and in transactions, from changing clients, takes a snapshot and flushes.
+valid and invalid, alone and in transactions, from changing clients, takes a snapshot and flushes. Before that,
+``library_memory.py`` compares resident with counted memory.
 """
 
 from __future__ import annotations
@@ -17,6 +18,9 @@ import click
 from tests.faults.boundaries.cases import KEYS, Request, command_examples
 from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
+
+from . import library_memory
+from .figures import as_markdown
 
 #: Examples in one round, and from one connection.
 ROUND = 500
@@ -73,6 +77,8 @@ def one_round(node: Node, rng: Random, share: float) -> int:
 @click.option("--seed", default=0, show_default=True)
 def main(minutes: float, share: float, seed: int) -> None:
     """Churn all types, and compare the resident memory of early and late rounds."""
+    figures = [figure for name in library_memory.CASES for figure in library_memory.measure(name)]
+    print(as_markdown("churn", figures), flush=True)
     rng, sizes, end = Random(seed), [], time.monotonic() + 60 * minutes
     with Node(save="", user=("limited", "on", "nopass", "~*", "+@all", "-keys")) as node:
         while time.monotonic() < end or len(sizes) < 4:
@@ -83,7 +89,7 @@ def main(minutes: float, share: float, seed: int) -> None:
     quarter = len(sizes) // 4
     early, late = median(sizes[quarter : 2 * quarter]), median(sizes[-quarter:])
     print(f"{commands} commands: {early / 2**20:.1f} MB in the second quarter, {late / 2**20:.1f} MB in the last")
-    sys.exit(late > MOST_GROWTH * early)
+    sys.exit(late > MOST_GROWTH * early or any(figure.verdict("churn") for figure in figures))
 
 
 if __name__ == "__main__":

@@ -1,11 +1,11 @@
-"""Tests of the benchmarks' runner and verdicts, and short forms of two tables."""
+"""Tests of the benchmarks' runner and verdicts, and short forms of some tables."""
 
 from __future__ import annotations
 
 import pytest
 
 from tests.bench import __main__ as runner
-from tests.bench import costs, figures, stalls
+from tests.bench import costs, figures, library_memory, stalls
 from tests.bench.figures import Figure
 
 
@@ -56,3 +56,9 @@ def test_no_operation_grows_with_the_data() -> None:
 def test_freeing_many_elements_stalls_no_client() -> None:
     """The short form of ``make bench ARGS=--stalls``."""
     assert [figure for figure in stalls.measure(stalls.cases(300_000)[0]) if figure.verdict("stalls")] == []
+
+
+@pytest.mark.extended
+@pytest.mark.unforked
+def test_bitmaps_take_the_memory_that_is_counted_and_reads_leak_none() -> None:
+    assert [figure for figure in library_memory.measure("results of BITOP") if figure.verdict("churn")] == []
