@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final
 
 from .heap import Movable
@@ -48,9 +48,18 @@ class Deadlines:
         """The earliest time, or None when no name has one."""
         return int(self._times.entry(0)[0]) if self._times else None
 
+    def count_due(self, now: int) -> int:
+        """How many names have a time before ``now``."""
+        return self._times.score_place(now, after=False)
+
+    def due_test(self, now: int) -> Callable[[bytes], bool]:
+        """A function that tells whether a name has a time before ``now``. It is valid until the next change."""
+        time_of = self._times.scores().get
+        return lambda name: (at := time_of(name)) is not None and at < now
+
     def due(self, now: int, limit: int) -> list[bytes]:
         """Up to ``limit`` names whose time is before ``now``, earliest first. They are removed."""
-        return [name for _, name in self._times.cut(0, min(limit, self._times.score_place(now, after=False)))]
+        return [name for _, name in self._times.cut(0, min(limit, self.count_due(now)))]
 
     def take_apart(self) -> Iterator[object]:
         """Free everything incrementally, one batch per iteration. It must not be used afterwards."""

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from .buckets import Elements
+from .packs import IntSet, Pack
 
 if TYPE_CHECKING:
     from random import Random
 
-    from .packs import IntSet, Pack
+    from .buckets import Elements
 
 Keyed: TypeAlias = "Pack | IntSet | Elements[Any]"
 
@@ -19,7 +19,7 @@ SPARSE: Final = 3
 
 def pick(held: Keyed, rng: Random) -> bytes:
     """A random key of a collection that is not empty, each about as likely."""
-    return held.choose(rng) if isinstance(held, Elements) else held[int(rng.random() * len(held))]
+    return held[int(rng.random() * len(held))] if isinstance(held, (Pack, IntSet)) else held.choose(rng)
 
 
 def sample(held: Keyed, rng: Random, count: int) -> list[bytes]:

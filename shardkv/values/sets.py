@@ -135,7 +135,7 @@ class SetValue(Collection):
     def scan(self, cursor: int, count: int) -> tuple[int, Iterable[bytes]]:
         """One scan step: the next cursor (0: the end) and about ``count`` members. A small set is returned whole."""
         data = self._data
-        return data.page(cursor, count) if isinstance(data, Elements) else (0, data.column(0))
+        return (0, data.column(0)) if isinstance(data, (Pack, IntSet)) else data.page(cursor, count)
 
     # ---- changing
 

@@ -6,12 +6,13 @@ A compact collection has the time at the end of each row. A large one has ``Dead
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, Self
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, Self, cast
 
 from ..extensions import SharedField
 from .buckets import Elements
 from .deadlines import Deadlines
 from .packs import OBJECT_BYTES, TIMED_HASH, WIDTHS, Collection, Pack
+from .unexpired import Unexpired
 
 if TYPE_CHECKING:
     from random import Random
@@ -133,6 +134,15 @@ class TimedCollection(Collection):
     def expire_among(self, now: int, fields: Iterable[bytes]) -> list[bytes]:
         """Remove those of ``fields`` that expired before ``now``, and return their names."""
         return [field for field in fields if (at := self.expiry(field)) is not None and at < now and self.delete(field)]
+
+    def unexpired(self, now: int) -> Self:
+        """The fields that have not expired at ``now``, to be read before the next change, and without their times. Only
+        a compact collection is copied."""
+        if isinstance(self._data, Elements) and self._times is not None:
+            return type(self)(cast("Elements[Any]", Unexpired(self._data, self._times, now)))
+        made = self.copy()
+        made.expire_fields(now, len(made))
+        return made
 
     def set_expiries(self, times: Mapping[bytes, int]) -> None:
         """Give times to existing fields."""

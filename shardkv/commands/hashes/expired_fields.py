@@ -77,13 +77,8 @@ def without_expired(ctx: Context, name: bytes, held: T, fields: Sequence[bytes] 
     if first is None or first >= now:
         return held
     if ctx.keys.expiring.suspended and not ctx.command.is_write:
-        # Nothing may be deleted here, so return a filtered copy.
-        if fields is not None:
-            return held.among(now, fields)
-        held = held.copy()
-        while held.expire_fields(now, HDEL_FIELDS):
-            pass
-        return held if len(held) else None
+        # Nothing may be deleted here, so the expired fields are only hidden.
+        return (held.unexpired(now) or None) if fields is None else held.among(now, fields)
     if fields is not None:
         gone = held.expire_among(now, fields)
         if gone:
