@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from array import array
 from collections.abc import Iterator
 from itertools import chain
 from typing import Final
@@ -25,10 +26,12 @@ def bless_request(key: bytes, *, blessed: bool = True) -> list[bytes]:
 class Blessings:
     """A set of keys, by slot."""
 
-    __slots__ = ("_count", "_name_bytes", "by_slot")
+    __slots__ = ("_count", "_name_bytes", "by_slot", "counts")
 
     def __init__(self) -> None:
         self.by_slot: SharedField[dict[int, set[bytes]]] = {}  #: only the slots that have a blessed key
+        #: The sizes of those sets for all slots, which eviction reads much faster. Empty while no key is blessed.
+        self.counts = array("I")
         self._count = self._name_bytes = 0
 
     def __len__(self) -> int:
@@ -43,13 +46,18 @@ class Blessings:
     @property
     def memory(self) -> int:
         """An estimate in bytes."""
-        return self._name_bytes + _KEY_BYTES * self._count + _SLOT_BYTES * len(self.by_slot)
+        slots = _SLOT_BYTES * len(self.by_slot) + self.counts.itemsize * len(self.counts)
+        return self._name_bytes + _KEY_BYTES * self._count + slots
 
     def add(self, key: bytes) -> bool:
         """Bless a key that exists, and return whether that is a change."""
         if key in self:
             return False
-        self.by_slot.setdefault(key_slot(key), set()).add(key)
+        if not self.counts:
+            self.counts = array("I", [0]) * SLOT_COUNT
+        slot = key_slot(key)
+        self.by_slot.setdefault(slot, set()).add(key)
+        self.counts[slot] += 1
         self._count += 1
         self._name_bytes += len(key)
         return True
@@ -62,6 +70,9 @@ class Blessings:
         self.by_slot[slot].remove(key)
         if not self.by_slot[slot]:
             del self.by_slot[slot]
+        self.counts[slot] -= 1
+        if not self.by_slot:
+            self.counts = array("I")
         self._count -= 1
         self._name_bytes -= len(key)
         return True

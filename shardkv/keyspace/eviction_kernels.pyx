@@ -10,9 +10,10 @@ from libc.string cimport memchr
 from ..values.pack_format cimport AS_TIMED_HASH
 from .hash_slots cimport slot_of
 from .table.compact cimport (
-    AS_OBJECT, Bucket, Entry, Key, KeyTable, delete_entry, entry_of, find_entry, key_of, key_size_of, prefetch_bucket,
-    scan_bucket, value_size_of, weight_of,
+    AS_OBJECT, Bucket, Entry, Key, KeyTable, delete_entry, entry_of, expiry_of, find_entry, key_of, key_size_of,
+    prefetch_bucket, scan_bucket, value_size_of, weight_of,
 )
+from .table.compact_pure import LARGE_SLOT
 
 cdef extern from *:
     void prefetch "__builtin_prefetch"(const void *) noexcept
@@ -97,6 +98,87 @@ def worth_between(keys, array.array worths not None, long long lowest, long long
         if lowest <= worths.data.as_longlongs[i] <= highest and len(chosen) < count:
             chosen.append(keys[i])
     return chosen
+
+
+def count_evictable(tables, bytearray flags not None, array.array blessed not None, bint volatile):
+    """See ``sampling``."""
+    cdef array.array slots = array.clone(NUMBERS, 0, False), sums = array.clone(NUMBERS, 0, False)
+    cdef char *first = flags
+    cdef char *found
+    cdef Py_ssize_t slot = -1, size, total = 0, blessed_slots = len(blessed)
+    cdef KeyTable table
+    assert blessed.typecode == "I"
+    while (found := <char *>memchr(first + slot + 1, 1, len(flags) - slot - 1)) != NULL:
+        slot = found - first
+        prefetch_table(tables, slot + AHEAD)
+        table = <KeyTable?>tables[slot]
+        size = table.expiring if volatile else table.count
+        if slot < blessed_slots and not volatile:
+            size -= blessed.data.as_uints[slot]
+        if size > 0:
+            total += size
+            append_number(slots, slot)
+            append_number(sums, total)
+        elif volatile:
+            found[0] = 0
+    return slots, sums
+
+
+cdef array.array draw_slots(tables, array.array slots, array.array sums, random, Py_ssize_t count):
+    """The slots that ``draw`` chooses, in ascending order and with repeats."""
+    cdef array.array chosen = array.clone(NUMBERS, 0, False)
+    cdef long long point, total = sums[len(sums) - 1] if len(sums) else 0
+    cdef Py_ssize_t part, low = 0, high, middle
+    assert slots.typecode == sums.typecode == "q" and len(slots) == len(sums)
+    count = min(count, total)
+    for part in range(count):
+        point, high = <long long>((part + <double>random()) * total / count), len(sums) - 1
+        while low < high:
+            middle = (low + high) // 2
+            if sums.data.as_longlongs[middle] > point:
+                high = middle
+            else:
+                low = middle + 1
+        prefetch_table(tables, slots.data.as_longlongs[low])
+        append_number(chosen, slots.data.as_longlongs[low])
+    return chosen
+
+
+def draw(
+    tables, array.array slots not None, array.array sums not None, dict blessed not None, rng, Py_ssize_t count,
+    bint volatile, bint by_expiry,
+):
+    """See ``sampling``."""
+    random = rng.random
+    cdef array.array drawn = draw_slots(tables, slots, sums, random, count)
+    cdef long long *chosen = drawn.data.as_longlongs
+    cdef Py_ssize_t i, other, share = 0
+    cdef list keys = [], numbers = []
+    cdef KeyTable table
+    cdef Entry *entry
+    cdef bytes name
+    count = len(drawn)
+    for i in range(count):
+        if i + AHEAD < count:
+            prefetch((<KeyTable?>tables[chosen[i + AHEAD]]).buckets.cells)
+        share += 1
+        if i + 1 < count and chosen[i + 1] == chosen[i]:
+            continue
+        table = <KeyTable?>tables[chosen[i]]
+        spared = blessed.get(chosen[i]) if blessed else None
+        if spared is not None and not volatile:
+            share += min(LARGE_SLOT, share * len(spared) // max(1, table.count - len(spared)))
+        for name in table.sample(rng, share, volatile):
+            if spared is None or name not in spared:
+                entry = find_entry(table, Key(name, len(name)))
+                keys.append(name)
+                numbers.append((expiry_of(entry)[0] if entry.expires else 0) if by_expiry else entry.stamp)
+        share = 0
+    for i in range(1, len(keys)):
+        other = <Py_ssize_t>(<double>random() * (i + 1))
+        keys[i], keys[other] = keys[other], keys[i]
+        numbers[i], numbers[other] = numbers[other], numbers[i]
+    return keys, numbers
 
 
 def enough_keys(tables, list keys not None, double size):

@@ -6,7 +6,7 @@ A stamp means the same in every database, because eviction ranks the keys of all
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, Protocol
 
 if TYPE_CHECKING:
@@ -69,13 +69,6 @@ class Usage:
     def worths(self, stamps: Sequence[int]) -> Sequence[int]:
         """The worth for each stamp. The lowest is evicted first."""
         return stamps
-
-    def worths_of(self, keys: Mapping[int, Iterable[bytes]]) -> Sequence[int]:
-        """The worths of keys, which are given by slot."""
-        stamps: list[int] = []
-        for slot, names in keys.items():
-            stamps += map(self._table(slot).stamp, names)
-        return self.worths(stamps)
 
     def new(self, slot: int, key: bytes) -> None:
         """Stamp a new key."""

@@ -14,6 +14,7 @@ from itertools import compress
 from typing import TYPE_CHECKING, Final
 
 from ..extensions import is_compiled
+from .sampling import Drawing
 from .slots import SLOT_BITS, SLOT_COUNT, SLOT_MASK
 
 if TYPE_CHECKING:
@@ -34,15 +35,18 @@ RANKED: Final = 128
 class Walk:
     """Chooses keys from the databases that have a ``usage``."""
 
-    __slots__ = ("_cursors", "_first")
+    __slots__ = ("_cursors", "_drawing", "_first")
 
     def __init__(self, rng: Random) -> None:
         self._first = int(rng.random() * SLOT_COUNT) & SLOT_MASK
         self._cursors: dict[Database, int] = {}
+        self._drawing = Drawing("lru", rng, volatile=False)  # It ranks by the databases' ``usage``, so also for LFU.
 
     def choose(self, databases: Sequence[Database], samples: int, count: int) -> list[tuple[Database, list[bytes]]]:
         """About ``count`` keys by database, and at most 1.5 times as many."""
         total = sum(database.size for database in databases)
+        if 2 * sum(len(database.blessed) for database in databases) > total:  # A walk would mostly meet blessed keys.
+            return self._drawing.choose(databases, samples, count)
         examined: list[tuple[Database, Sequence[bytes], array[int]]] = []
         every = array("q")
         for database in databases:

@@ -51,6 +51,7 @@ TABLES: Final = {
     "bulk": "very many commands in one script and in one transaction",
     "memory": "growth of resident memory for the same data",
     "eviction": "hit rates, memory at its limit, and what a limit costs SET",
+    "eviction-policies": "each policy's hit rate and CPU time, with all, few and none of the keys evictable",
     "costs": "time per operation as the data grow to a million, in the production configuration",
     "arguments": "time per argument in requests with 1,000 and 10,000",
     "sizing": "memory and disk of a full cache, as multiples of maxmemory",

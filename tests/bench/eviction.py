@@ -60,35 +60,35 @@ def trace(requests: int, keys: int, seed: int = 1) -> list[int]:
     return [names[bisect(sums, rng.random() * sums[-1])] for _ in range(requests)]
 
 
-def _play(server: Server, asked: Sequence[int], held: int) -> float:
+def hit_rate(server: Server, asked: Sequence[int], held: int, expiry: Sequence[bytes] = ()) -> float:
     """The hit rate in percent. The first half of the trace fills the cache and the second is measured.
 
     Key sizes differ between servers, so the limit is adjusted continuously to hold a fixed number of keys.
     """
     half, hits = len(asked) // 2, 0
     with server.client() as client, socket.create_connection((server.host, server.port)) as sock:
-        send(server, ((b"SET", b"other:%012d" % number, VALUE) for number in range(held)))
+        send(server, ((b"SET", b"other:%012d" % number, VALUE, *expiry) for number in range(held)))
         limit = info_field(server, "used_memory")
         for start in range(0, len(asked), _CHUNK):
             if start % (_CHUNK * _STEADY) == 0:
                 keys = int(client.must("DBSIZE"))
                 limit += (held - keys) * _KEY_BYTES
                 client.must("CONFIG", "SET", "maxmemory", limit)
-            found = _cached(sock, [b"key:%012d" % number for number in asked[start : start + _CHUNK]])
+            found = _cached(sock, [b"key:%012d" % number for number in asked[start : start + _CHUNK]], expiry)
             if start >= half:
                 hits += found
     return 100 * hits / (len(asked) - half)
 
 
-def _cached(sock: socket.socket, names: Sequence[bytes]) -> int:
+def _cached(sock: socket.socket, names: Sequence[bytes], expiry: Sequence[bytes]) -> int:
     """GET, and SET what was missed; how many were hits."""
-    replies = _answers(sock, [(b"GET", name) for name in names])
+    replies = answers(sock, [(b"GET", name) for name in names])
     missed = dict.fromkeys(name for name, reply in zip(names, replies, strict=True) if reply is None)
-    _answers(sock, [(b"SET", name, VALUE) for name in missed])
+    answers(sock, [(b"SET", name, VALUE, *expiry) for name in missed])
     return len(names) - replies.count(None)
 
 
-def _answers(sock: socket.socket, requests: Sequence[tuple[bytes, ...]]) -> list[object]:
+def answers(sock: socket.socket, requests: Sequence[tuple[bytes, ...]]) -> list[object]:
     if not requests:
         return []
     packed = [hiredis.pack_command(words) for words in requests]  # type: ignore[arg-type]  # annotated for one word
@@ -145,7 +145,7 @@ def figures(plan: Plan) -> Iterator[Figure]:
     for policy in ("allkeys-lru", "allkeys-lfu"):
         options = SETTINGS | {"maxmemory": "10gb", "maxmemory_policy": policy, "maxmemory_samples": SAMPLES}
         with Node(**options) as ours, Redis(**options) as theirs:
-            rates = [_play(server, asked, plan.size(HELD)) for server in (ours, theirs)]
+            rates = [hit_rate(server, asked, plan.size(HELD)) for server in (ours, theirs)]
         yield Figure(f"hit rate of {policy}", "%", *rates, least=HITS_LEAST)
     yield from _fullness(plan.size(LIMIT, 2))
     for depth in plan.requests:

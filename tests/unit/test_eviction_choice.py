@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from random import Random
+from runpy import run_path
 
 import pytest
 
 from shardkv.config import Config
+from shardkv.keyspace import sampling
 from shardkv.keyspace.bulk_delete import delete_keys
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.eviction import Eviction, Policy, eviction
@@ -269,3 +271,61 @@ def test_ties_in_one_database_do_not_displace_older_keys_of_another() -> None:
     for number in range(1000):
         put(first, b"key:%d" % number)
     assert choosing("allkeys-lru").choose([first, second], 5, 50)[0] == (second, [b"old"])
+
+
+# ---- keys that cannot be evicted
+
+
+class CountedTables(list):
+    """The tables of a database, which count how often one is fetched."""
+
+    visits = 0
+
+    def __getitem__(self, slot):
+        self.visits += 1
+        return super().__getitem__(slot)
+
+
+@pytest.mark.parametrize("name", ["volatile-lru", "volatile-ttl", "volatile-random"])
+def test_slots_without_an_expiring_key_are_not_visited(name: str) -> None:
+    database, policy = a_database(Recency(Now())), choosing(name)
+    for number in range(5000):
+        put(database, b"key:%d" % number, NOW + 1 if number < 10 else None)
+    database.values = tables = CountedTables(database.values)
+    assert sorted(chosen(policy, [database], 10)) == [b"key:%d" % number for number in range(10)]
+    assert tables.visits < 500
+
+
+@pytest.mark.parametrize("name", ["allkeys-lru", "allkeys-random"])
+def test_a_few_keys_among_many_blessed_ones_are_found_at_once(name: str) -> None:
+    database, policy = a_database(Recency(Now())), choosing(name)
+    for number in range(5000):
+        put(database, b"key:%d" % number)
+        database.blessed.add(b"key:%d" % number)
+    for key in (b"key:7", b"key:4000"):
+        database.blessed.discard(key)
+        assert policy.choose([database], 5, 1) == [(database, [key])]
+        database.remove(key)
+
+
+@pytest.mark.parametrize(("volatile", "by_expiry"), [(False, False), (True, False), (True, True)])
+def test_compiled_sampling_equals_the_plain_one(volatile, by_expiry, seed, monkeypatch) -> None:
+    monkeypatch.setattr("shardkv.extensions.is_compiled", lambda *_: False)
+    plain = run_path(sampling.__file__, run_name="shardkv.keyspace.plain_sampling")
+    clock, rng = Now(), Random(seed)
+    database = a_database(Recency(clock))
+    for number in range(4000):
+        clock.now += 20
+        key = rng.choice([b"", b"{large}", b"{%d}" % (number % 50)]) + b"%d" % number
+        put(database, key, rng.choice([None, clock.now + 9]))
+        if number % 3 == 0:
+            database.blessed.add(key)
+
+    def results(functions):
+        tables, blessed, flags = database.values, database.blessed, database.occupied.copy()
+        known = functions["count_evictable"](tables, flags, blessed.counts, volatile)
+        yield known, flags
+        for count in (1, 100, 9000):
+            yield functions["draw"](tables, *known, blessed.by_slot, Random(seed), count, volatile, by_expiry)
+
+    assert list(results(plain)) == list(results(vars(sampling)))

@@ -50,18 +50,21 @@ class Evicting:
         self._statistics = statistics
         self._observers = observers
         self._fruitless = 0  #: the empty samples in a row at the end of the last ``make_room``
+        self._evicted_size = 0.0  #: the mean bytes of recently evicted keys; 0 before the first
         self.policy = Policy.named("noeviction")
         self._eviction = eviction(self.policy, rng)
 
     def set_policy(self, policy: Policy) -> None:
         """Switch to this policy."""
         if policy != self.policy:
-            self.policy = policy
+            self.policy, self._evicted_size = policy, 0.0
             self._eviction = eviction(policy, self._rng)
 
     def make_room(self, target: float) -> bool:
         """Evict until at most ``target`` bytes are accounted, or the time of ``maxmemory-eviction-tenacity`` is spent.
         Returns False if nothing is left to evict."""
+        if not self._has_candidates():
+            return False
         stopwatch = self._time.stopwatch
         started = stopwatch()
         until = started + _time_limit(self._config.maxmemory_eviction_tenacity)
@@ -82,14 +85,22 @@ class Evicting:
         """Whether the policy would choose among the keys of a database that has blessed ones."""
         return any(each.blessed and (each.expiring or not self.policy.volatile) for each in self._databases.opened)
 
+    def _has_candidates(self) -> bool:
+        """Whether some key may be evictable."""
+        for database in self._databases.opened:
+            if (database.expiring or not self.policy.volatile) and database.size > len(database.blessed):
+                return True
+        return False
+
     def _portion(self, target: float) -> int:
         """Evict one batch. Returns the number of evicted keys."""
-        keys = sum(database.size for database in self._databases.opened)
-        if keys == sum(len(database.blessed) for database in self._databases.opened):
+        if not self._has_candidates():
             return 0
         samples = self._config.maxmemory_samples
         size = self._databases.accounting.size
-        wanted = int((size - target) * keys / size) + 1  # assuming keys of average size
+        # The keys that cannot be evicted may be much smaller or larger than the others.
+        key_size = self._evicted_size or size / sum(database.size for database in self._databases.opened)
+        wanted = int((size - target) / key_size) + 1
         wanted += wanted // 4  # a margin, to avoid a tiny last batch
         found = 0
         count = min(wanted, -(-LOOKED_AT // samples))
@@ -104,6 +115,8 @@ class Evicting:
             if gone:
                 self._report(database, gone)
                 found += len(gone)
+        if found:
+            self._evicted_size = (key_size + max(1, size - self._databases.accounting.size) / found) / 2
         return found
 
     def _shuffled_databases(self) -> list[Database]:
