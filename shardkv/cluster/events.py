@@ -137,6 +137,8 @@ class Progress:
     """The operator has chosen these data, with ``preload-file``."""
     has_last_write: bool = True
     """The node knows the offset of its last write. Unlike ``position``, this holds while a snapshot arrives."""
+    is_resync_ordered: bool = False
+    """The operator has given these data up, with CLUSTER RESYNC."""
 
     def term_in(self, shard: str) -> int:
         """Return the term of the last write, or 0 if it is unknown or the data are those of another shard."""

@@ -278,3 +278,40 @@ def test_a_soft_reset_keeps_the_id_of_a_node_without_a_vote(seed):
     assert world.order("n3", ResetNode(hard=False, empty=True)) == OK
     world.wait(NODE_TIMEOUT)
     assert world.id("n3") == before
+
+
+def test_resync_overrules_both_checks_of_a_snapshot(seed):
+    world = World(seed, quorum=False)
+    world.acknowledge_a_write()
+    foreign = replace(world.stores["n0"].state, shard="0" * 40)
+    assert not world._begin_full_sync(world.hosts["n1"], foreign)
+    world.reported["n1"] = {"is_resync_ordered": True}
+    assert world._begin_full_sync(world.hosts["n1"], foreign)
+
+
+def test_a_node_that_records_in_sync_sets_without_being_a_listed_voter_loses_its_id_in_a_reset(seed):
+    world = MigratingWorld(3, seed, node_timeout=NODE_TIMEOUT)
+    world.form_shards(1, 2)
+    world.until(lambda: world.machine("n0").copies_in_sync > 1, 10, "there is an in-sync set")
+    world.wait(1)
+    before = world.view("n2").myself
+    assert world.order("n2", ResetNode(hard=False, empty=True)) == OK
+    assert world.view("n2").myself != before
+
+
+def test_a_voter_with_slots_on_a_disk_from_before_it_joined_stops_serving(seed):
+    world = World(seed, replicas=1)
+    disk, log = world.installed["n2"]
+    world.roll_back("n2", (disk.amend(disk.myself, slots=1), log))
+    world.until(lambda: world.machine("n2").standing.phase is Phase.GIVEN_UP, 5 * NODE_TIMEOUT, "it stops")
+
+
+def test_a_replica_takes_no_snapshot_from_a_primary_that_has_forgotten_its_election(seed):
+    world = World(seed, quorum=False)
+    earlier = world.snapshot("n1")
+    world.fail_over_to("n1")
+    world.acknowledge_a_write()
+    state = world.stores["n1"].state
+    world.roll_back("n1", earlier)
+    world.until(lambda: world.machine("n2").has_rolled_back_primary, NODE_TIMEOUT, "n2 notices", every=0.01)
+    assert not world._begin_full_sync(world.hosts["n2"], state)

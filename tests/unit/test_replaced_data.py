@@ -40,6 +40,15 @@ def contents(folder):
     return [file.read_text() for file in sorted(folder.glob("replaced-data/*/dump.rdb"))]
 
 
+def test_the_log_says_what_is_not_kept(kept, tmp_path, lines):
+    (file := tmp_path / "dump.rdb").touch()
+    kept.keep([file], NOON + 120, unsaved_changes=200)
+    kept.keep([], NOON + 180)
+    assert "They are kept in" in lines[0]
+    assert "The last snapshot, which lacks 200 later changes, is kept in" in lines[2]
+    assert "no AOF or snapshot, so they cannot be kept" in lines[3]
+
+
 @pytest.mark.usefixtures("kept")
 def test_each_folder_stays_for_a_day_even_through_a_restart(config, tmp_path):
     (tmp_path / "replaced-data/mine").mkdir()

@@ -23,5 +23,10 @@ def measure_progress(engine: Engine, slot_states: SlotStateStream, *, is_startin
     data = (offset, keys, silence, linked, loading, copy_id, copies, serial, transferring, position, replicated)
     syncs = sum(bool(replica.follows) and replica.copy is None for replica in replication.primary.replicas.values())
     has_fault = engine.readiness.disk_fault is not None
-    origin = (replication.is_replacing, replication.is_preloaded, bool(replication.history.written))
+    origin = (
+        replication.is_replacing,
+        replication.is_preloaded,
+        bool(replication.history.written),
+        replication.is_resync_ordered,
+    )
     return Progress(*data, has_fault, syncs, slot_states.replicated_offset, engine.sharding.slot_state, *origin)

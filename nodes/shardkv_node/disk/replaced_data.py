@@ -21,6 +21,7 @@ from .background import start_thread
 from .durable_files import delete, sync_folder
 
 FOLDER: Final = "replaced-data"
+_MAY_BE_LOST: Final = "The primary may lack some of the data that this full sync replaces."
 _NAME_FORMAT: Final = "%Y%m%dT%H%M%S.%f%z"
 #: Room for the writes until the next look at the disk, but at most a tenth of the disk.
 _SPARE_BYTES: Final = 256 << 20
@@ -42,9 +43,12 @@ class ReplacedData:
     def _home(self) -> Path:
         return Path(self._config.dir, FOLDER).absolute()
 
-    def keep(self, files: Sequence[Path], now: float) -> None:
-        """Link these files into a new folder."""
-        if not (files and self._config.cluster_replaced_data_ttl):
+    def keep(self, files: Sequence[Path], now: float, unsaved_changes: int = 0) -> None:
+        """Link these files into a new folder. They lack the node's latest ``unsaved_changes``."""
+        if not (seconds := self._config.cluster_replaced_data_ttl):
+            return
+        if not files:
+            self._log("warning", f"{_MAY_BE_LOST} This node has no AOF or snapshot, so they cannot be kept.")
             return
         folder = self._home / datetime.fromtimestamp(now, UTC).strftime(_NAME_FORMAT.replace("%z", "Z"))
         try:
@@ -58,11 +62,8 @@ class ReplacedData:
             return
         self.folders[folder] = now
         start_thread(partial(_sync_with_parents, folder))
-        self._log(
-            "warning",
-            f"The primary may lack some of the data that this full sync replaces. They are kept in {folder} for "
-            f"{self._config.cluster_replaced_data_ttl} seconds.",
-        )
+        kept = f"The last snapshot, which lacks {unsaved_changes} later changes, is" if unsaved_changes else "They are"
+        self._log("warning", f"{_MAY_BE_LOST} {kept} kept in {folder} for {seconds} seconds.")
 
     def drop_due(self, now: float, needed_bytes: int, *, is_disk_full: bool) -> None:
         """Delete the folders whose time is over, and one more if the node's own files may lack space. That is the

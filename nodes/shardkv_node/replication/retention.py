@@ -37,10 +37,14 @@ class Retention:
         """A snapshot with these AUX fields is about to replace the data."""
         engine = self._engine
         has_keys = any(database.size for database in engine.keys.databases.opened)
-        if has_keys and not self._is_contained_in(remarks):
+        if not has_keys or self._is_contained_in(remarks):
+            return
+        files, unsaved = self._append_only.current_files(), 0
+        if not files:
             snapshot = Path(engine.config.dir, engine.config.dbfilename)
-            files = self._append_only.current_files() or [snapshot] * os.path.isfile(snapshot)
-            self._replaced.keep(files, clock.unix_ms() / 1000)
+            files = [snapshot] * os.path.isfile(snapshot)
+            unsaved = engine.keys.databases.changes - engine.readiness.snapshots.saved_changes
+        self._replaced.keep(files, clock.unix_ms() / 1000, unsaved)
 
     def _is_contained_in(self, remarks: Mapping[bytes, bytes]) -> bool:
         """Whether the snapshot's history includes this node's last write."""

@@ -69,7 +69,7 @@ def route(
     if any(other != slot for other in slots):
         return ReplyError("CROSSSLOT Keys in request don't hash to the same slot")
     if view.state != "ok":
-        refusal = _while_down(settings, asker)
+        refusal = ReplyError(CLUSTER_DOWN) if view.is_given_up else _while_down(settings, asker)
         if refusal is not None:
             return refusal
     if view.overdue >> slot & 1:

@@ -2,7 +2,7 @@
 
 The node that would lose data checks the proof. Each snapshot has the slot state of its source, which names a shard and
 a term. A replica loads it only if that is its own shard, and if its own data are not from a later term. CLUSTER RESYNC
-makes it forget its term.
+overrules both.
 
 A copy's ID ends before its data do. The node asks and tells the machine without an ``await`` in between. So either an
 election comes first and the node keeps its data, or the new ID comes first and ends the candidacy.
@@ -27,7 +27,9 @@ def why_keep_copy(core: Core, source: SlotState | None) -> str:
         return "this node no longer follows that primary"
     if primary.is_rolled_back:
         return "the primary has started from an older copy of its disk"
-    if not core.data.keys or primary.announced.is_before_0_9:  # Such a version may name no term.
+    if not core.data.keys or core.data.is_resync_ordered:
+        return ""
+    if primary.announced.is_before_0_9:  # Such a version may name no term.
         return ""
     if source is not None and source.shard != view.me.shard_id:
         return "the primary's data are those of another shard"

@@ -236,6 +236,7 @@ def cluster_resync(ctx: Context) -> Reply:
     replication.mark_diverged()
     if is_refusing and replication.address is not None:
         replication.replicate_from(*replication.address)  # The next attempt could be a minute away.
+        replication.is_resync_ordered = True
     else:
         replication.downstream.transport.break_link()
     return OK

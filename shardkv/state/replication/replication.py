@@ -100,6 +100,7 @@ class Replication:
         self.is_preloaded = bool(config.preload_file)  #: that copy began with ``preload-file``
         self.is_replacing = False  #: a full sync has discarded the last copy, and has not brought a new one
         self.sync_refusal = ""  #: why this replica has refused the last snapshot of its primary
+        self.is_resync_ordered = False  #: CLUSTER RESYNC has overruled that refusal, until this primary's data arrive
         self.replaced_data: Collection[PurePath] = ()  #: the folders with the files from before a full sync
         #: by client of this replica: the name of its comparison, and the answers that it has yet to fetch
         self.comparisons: dict[Session, tuple[bytes, list[bytes]]] = {}
@@ -187,7 +188,7 @@ class Replication:
                 self.history.keep(self._config.repl_backlog_size)
         if self.loaded is not None:
             self.history.written, self.loaded = self.loaded, None
-        self.address, self.sibling, self.sync_refusal = (host, port), sibling, ""
+        self.address, self.sibling, self.sync_refusal, self.is_resync_ordered = (host, port), sibling, "", False
         self._readiness.set_replica(True)
         self._remember(self.address)
         self.downstream.listen()
@@ -347,7 +348,7 @@ class Replication:
 
     def online(self) -> None:
         """The link is up."""
-        self.sync_refusal = ""
+        self.sync_refusal, self.is_resync_ordered = "", False
         if self.feed_in is not None:
             self.feed_in.restart()
         self.announce_copy()

@@ -205,7 +205,7 @@ def test_fix_does_not_hide_the_keys_that_only_a_replica_has(cluster_nodes):
 
 
 def test_hosts_that_recover_has_given_up_stay_out_until_they_are_emptied(cluster_nodes):
-    *lost, survivor = nodes = cluster_nodes(3, **OPTIONS)
+    *lost, survivor = nodes = cluster_nodes(3, **OPTIONS, cluster_allow_reads_when_down="yes")
     create(nodes)
     fill(lost[0])
     for node in lost:
