@@ -55,7 +55,7 @@ def learn_chain(peer: Peer, announced: bytes | None) -> None:
 def receive_hint(core: Core, event: Hinted) -> None:
     """Count a hint if it continues its sender's chain, and the sender has not been busy for too long."""
     peer = core.peers.get(event.node)
-    if peer is None or core.now >= peer.arrivals.last + core.settings.busy_timeout:
+    if peer is None or core.now >= _missed_since(core, peer) + core.settings.busy_timeout:
         return
     if peer.hints.last in make_chain(event.hint, _MOST_MISSED):
         peer.hints.last, peer.hints.received = event.hint, core.now
@@ -63,7 +63,13 @@ def receive_hint(core: Core, event: Hinted) -> None:
             core.replies.record_delay(core.now)
 
 
-def is_busy(core: Core, node: str) -> bool:
+def _missed_since(core: Core, peer: Peer) -> float:
+    """A peer that is not pinged may be silent for good. So its silence counts from a node timeout before the first
+    unanswered ping at the earliest, which is no later than the last message of a peer that is pinged regularly."""
+    return max(peer.arrivals.last, (peer.pings.unanswered_since or core.now) - core.settings.node_timeout)
+
+
+def is_busy(core: Core, node: str, now: float = 0.0) -> bool:
     """Whether a peer is inside a slow request, or has finished one so recently that its answers may still be due."""
     peer = core.peers.get(node)
-    return peer is not None and core.now < peer.hints.received + core.settings.node_timeout * SILENCE
+    return peer is not None and max(now, core.now) < peer.hints.received + core.settings.node_timeout * SILENCE

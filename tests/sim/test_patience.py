@@ -73,6 +73,22 @@ def test_clients_wait_for_two_busy_replicas(seed):
     assert (world.refusals, world.cut_off, elections(world)) == (0, 0, 0)
 
 
+def test_the_hints_of_a_node_count_although_it_has_long_had_nothing_to_say(seed):
+    world = OutageWorld(seed, quorum=False, shards=3)
+    world.keys, keys = [], world.keys
+    for name in world.hosts:
+        world.reconfigure(name, busy_timeout=3 * NODE_TIMEOUT)
+    world.wait(6 * NODE_TIMEOUT)
+    assert world.machine("n7").silence_of(world.id("n3")) > 3 * NODE_TIMEOUT
+    world.keys = keys
+    world.compute("n3", 2 * NODE_TIMEOUT)
+    for _ in range(10):
+        world.order("n7", SendPublish(b"news", b"text", sharded=False))
+        world.wait(0.2 * NODE_TIMEOUT)
+    world.wait(NODE_TIMEOUT)
+    assert len(world.hosts["n3"].delivered) == 10
+
+
 def test_a_hint_that_is_sent_again_does_not_count(seed):
     world, chain = three_hosts(seed), busy.make_chain(b"secret", 5)
     world.reconfigure("n0", last_hint=chain[0])
