@@ -11,6 +11,7 @@ from contextlib import ExitStack
 import pytest
 from hypothesis import HealthCheck, settings
 from shardkv_node.process.log_queue import WAIT_VARIABLE
+from shardkv_testing.process import ServerProcess
 
 from tests.support.oracle import SETTINGS, Additional, Redis, Redis88, Valkey, redis_servers
 from tests.support.processes import Node, OptionValue, start_nodes
@@ -52,6 +53,23 @@ def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
         parameters = list(item.callspec.params.values()) if hasattr(item, "callspec") else []
         if EXTENDED_FIXTURES.intersection(item.fixturenames) or _is_additional_server(parameters):
             item.add_marker(pytest.mark.extended)
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--host-names", action="store_true", help="cluster nodes announce localhost, not an address")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """With ``--host-names``, change the options of every server just before it starts."""
+    begin = ServerProcess.begin
+
+    def begin_with_name(server: ServerProcess) -> None:
+        if server.options.get("cluster-enabled") in ("yes", True) and not getattr(server, "is_foreign", False):
+            server.options.setdefault("cluster-announce-ip", "localhost")
+        begin(server)
+
+    if config.getoption("--host-names"):
+        ServerProcess.begin = begin_with_name
 
 
 @pytest.hookimpl(wrapper=True)

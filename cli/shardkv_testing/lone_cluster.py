@@ -117,7 +117,7 @@ class LoneCluster:
     def endpoint_statistics(self) -> list[tuple[str, int]]:
         return []
 
-    def when_uncongested(self, callback: Callable[[], None]) -> None:
+    def when_uncongested(self, callback: Callable[[], None], *, sharded: bool = False) -> None:
         """There is no bus to wait for."""
         callback()
 

@@ -50,7 +50,7 @@ from shardkv.resp.replies import Reply
 
 from .admin.administration import known, perform
 from .bus.messages import COUNTER_NAMES, Header, Pong
-from .busy import receive_hint
+from .busy import is_busy, receive_hint
 from .clients.publishing import count_dropped
 from .clients.replica_reads import ask_offset, lag_deadline, readable_until
 from .core import Core
@@ -81,7 +81,7 @@ from .leases.confirmation import why_unconfirmed
 from .leases.write_lease import accepts_requests_until
 from .liveness.failure_detection import is_lost_alone, reports
 from .liveness.links import deadline, link_lost, link_up, postpone_checks, tend
-from .liveness.stalls import discount_stall
+from .liveness.stalls import discount_stall, is_short_of_cpu
 from .membership.admission import admit_link, admit_message, forget_proof
 from .membership.clones import admit_process
 from .membership.discovery import ask, greet, lose, search
@@ -513,6 +513,10 @@ class ClusterMachine:
         """Return how many seconds before the last event another node was last heard on the bus."""
         peer = self._core.peers.get(node)
         return float("inf") if peer is None else self._core.now - peer.arrivals.last
+
+    def excuses_silence(self, node: NodeId, now: float) -> bool:
+        """Whether a silent link to a node may be healthy, because that node is busy or this one is short of CPU."""
+        return is_busy(self._core, node, now) or is_short_of_cpu(self._core)
 
     def takes_hints(self, node: NodeId) -> bool:
         """Whether another node's release knows busy hints."""

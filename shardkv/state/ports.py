@@ -143,8 +143,8 @@ class ClusterPort(Protocol):
     def endpoint_statistics(self) -> list[tuple[str, int]]:
         """The INFO fields of the endpoint port."""
 
-    def when_uncongested(self, callback: Callable[[], None]) -> None:
-        """Call back when a publisher that has got ``CONGESTED`` may go on."""
+    def when_uncongested(self, callback: Callable[[], None], *, sharded: bool = False) -> None:
+        """Call back when a publisher that has got ``CONGESTED`` for this kind of message may go on."""
 
     def when_taken(self, slots: int, callback: Callable[[], None]) -> None:
         """Call back once this node no longer waits for its replicas in order to take these slots."""

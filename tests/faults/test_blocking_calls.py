@@ -15,9 +15,11 @@ from shardkv_node.endpoint.listening import REPLICA_PORT_OFFSET
 from shardkv_node.process.log_queue import WAIT_VARIABLE
 
 from tests.faults.test_refusals import FailingNode, copy, info
+from tests.support.any_cluster import ask
 from tests.support.ports import free_port
 from tests.support.processes import Node, OptionValue, wait_for
 from tests.support.replication import link_is_up
+from tests.support.wire import Client
 
 pytestmark = pytest.mark.wire
 
@@ -85,6 +87,33 @@ def test_a_node_opens_a_port_that_has_become_free_without_looking_up_a_name(tmp_
     with socket.create_server(replica_port) as occupant, node:
         wait_for(lambda: "This node has no replica port" in node.log)
         _check_calls(node, lambda: (occupant.close(), wait_for(is_open)), fsyncs=0)
+
+
+@pytest.mark.extended
+def test_a_node_with_host_names_dials_relays_and_migrates_without_a_lookup_in_the_event_loop(
+    tmp_path: Path, start_node: Callable[..., Node]
+) -> None:
+    named = {"cluster_enabled": "yes", "cluster_announce_ip": "localhost", "bind_source_addr": "localhost"}
+    node = _make_node(tmp_path, save="", endpoint_port=(port := free_port()), **named)
+    front, target = start_node(endpoint_port=free_port(), **named), start_node()
+
+    def connect_by_names() -> None:
+        ask(front, "CLUSTER", "ADDSLOTSRANGE", 0, 8191)
+        ask(node, "CLUSTER", "ADDSLOTSRANGE", 8192, 16383)
+        ask(node, "CLUSTER", "MEET", front.host, front.port)
+        wait_for(lambda: all(b"cluster_state:ok" in ask(each, "CLUSTER", "INFO") for each in (node, front)), 60)
+        with Client(node.host, port) as relayed, node.client() as client:
+            relayed.must("SET", "a", 1)
+            migrate = ("MIGRATE", "localhost", target.port, "a", 0, 20_000, "COPY", "REPLACE")
+            assert client.pipeline([migrate, ("MULTI",), migrate, ("EXEC",)])[::3] == ["OK", ["OK"]]
+
+    def bind_by_name() -> None:
+        ask(node, "CONFIG", "SET", "bind", "localhost")
+
+    with node:
+        for work, count in ((connect_by_names, 0), (bind_by_name, 1)):  # The second shows that lookups are seen.
+            sites = node.sites_of(work, "event loop")
+            assert sum(site.startswith("getaddrinfo") for site in sites) == count, sites
 
 
 def test_a_node_serves_rewrites_and_stops_while_nobody_reads_its_log(

@@ -169,6 +169,9 @@ class DurableWorld(Cluster):
         for store in self.stores.values():
             store.distance = 0.0
 
+    def _stopped_nodes(self) -> set[str]:
+        return set(filter(self.is_frozen, self.stores))
+
     def is_frozen(self, name: str) -> bool:
         """Whether it is stopped."""
         return self.now < self.stores[name].frozen_until

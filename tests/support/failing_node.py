@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from shardkv_cli.node import main
+from shardkv_node.process.resolver import is_address
 
 PLAN_BYTES: Final = 4096
 #: Library frames between the node's code and a call, which are skipped.
@@ -109,10 +110,16 @@ class Surroundings:
             setattr(os, name, self._guarded(name, getattr(os, name)))
         for name in _SOCKETS:
             setattr(socket.socket, name, self._guarded(f"socket.{name.lstrip('_')}", getattr(socket.socket, name)))
+        sys.addaudithook(self._note_hidden_lookup)
         socket.getaddrinfo = self._guarded("getaddrinfo", socket.getaddrinfo)
         self._guard_files()
         self._guard_new_sockets()
         self._guard_threads()
+
+    def _note_hidden_lookup(self, event: str, words: tuple[Any, ...]) -> None:
+        """Python has just looked up the name that a socket was given in place of an address."""
+        if event in ("socket.connect", "socket.bind") and isinstance(words[1], tuple) and not is_address(words[1][0]):
+            self.refuses("getaddrinfo")
 
     def _guarded(self, name: str, call: Callable[..., Any]) -> Callable[..., Any]:
         changing = name in ("write", "fsync", "replace", "unlink", "mkdir", "ftruncate", "chmod")
@@ -121,8 +128,8 @@ class Surroundings:
             called, changes = name, changing
             if name == "write" and not _is_file(words[0]):
                 called, changes = "pipe.write", False
-            elif name == "getaddrinfo" and len(words) > 5 and words[5] & socket.AI_NUMERICHOST:
-                return call(*words, **more)  # trio only parses an address here, and asks no name server
+            elif name == "getaddrinfo" and (is_address(str(words[0])) or _is_numeric_only(words)):
+                return call(*words, **more)  # This only parses an address, and asks no name server.
             elif name == "open":
                 changes = bool(words[1] & (os.O_WRONLY | os.O_RDWR))
             error = self.refuses(called, changes=changes)
@@ -191,6 +198,10 @@ class Surroundings:
         if error := self.refuses(name, changes=changes):
             error = errno.EIO if error == SHORT else error
             raise OSError(error, os.strerror(error))
+
+
+def _is_numeric_only(words: Sequence[Any]) -> bool:
+    return len(words) > 5 and bool(words[5] & socket.AI_NUMERICHOST)
 
 
 def _is_file(descriptor: int, status: Callable[[int], os.stat_result] = os.fstat) -> bool:

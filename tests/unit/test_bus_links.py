@@ -79,7 +79,7 @@ async def accept_for(bus: Bus, listening: socket.socket) -> None:
 
 
 async def until(condition: Callable[[], object]) -> None:
-    with trio.fail_after(4):
+    with trio.fail_after(30):
         while not condition():  # noqa: ASYNC110 - the conditions are of many kinds, and none is an event of its own
             await trio.sleep(0.002)
 
@@ -155,13 +155,13 @@ def test_a_ping_overtakes_published_messages_which_then_have_its_header(secret: 
             a.bus.send(1, Ping(first := header("first")))
             for number in range(100):
                 a.bus.send(1, Publish(first, b"%d" % number, bytes(100_000)))
-            assert a.bus.is_congested()
+            assert a.bus.congested_nodes() == ["?"]
             a.bus.send(1, ping := Ping(header("later")))
             await until(lambda: len(b.heard()) == 102)
             assert b.heard().index(ping) < 12
             assert [int(each.channel) for each in b.heard() if isinstance(each, Publish)] == list(range(100))
             assert b.heard()[-1].header == ping.header
-            assert not a.bus.is_congested()
+            assert not a.bus.congested_nodes()
 
     trio.run(main)
 

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
 from functools import partial
+from ipaddress import ip_address
 from typing import Literal
 
 import click
@@ -81,7 +84,8 @@ async def _introduce(seen: Survey, member: Member, primary: NodeReport | None, a
             await _copy_functions(friend, client, member.address)
         # This tool may have reached the cluster at a loopback address, which means nothing on another host.
         host = first.address.host if first.address.host == member.host else first.host
-        words = Member(first.line.id, Address(host, first.address.port), first.line.bus_port).meeting
+        ip = await _ip_of(Address(host, first.address.port), access)
+        words = Member(first.line.id, Address(ip, first.address.port), first.line.bus_port).meeting
         await client.ask(*words)
         if access.password:
             await invite(first.address, [member], access)
@@ -105,6 +109,14 @@ async def _introduce(seen: Survey, member: Member, primary: NodeReport | None, a
             await until(
                 "all nodes see the new replica", lambda: all_nodes_see(seen, access, member.id, primary.line.id)
             )
+
+
+async def _ip_of(place: Address, access: Access) -> str:
+    """Return the IP address of a node, because CLUSTER MEET takes no host name."""
+    with suppress(ValueError):
+        return str(ip_address(place.host))
+    async with connect(place, access) as client:
+        return client.ip
 
 
 async def _restore_voters(seen: Survey, access: Access) -> None:
@@ -198,7 +210,10 @@ def primary_for(member: Member, seen: Survey) -> NodeReport:
     """The primary that needs this node as a replica most."""
     if not (shards := seen.live_shards()):
         raise Failure("no primary with slots answers; if one has failed, wait for its failover (nothing was changed)")
-    return choose_shard(member, shards)[0]
+    # The cluster may know the node's host by a name.
+    hosts = {node.ip: node.host for node in seen.nodes} | {node.host: node.host for node in seen.nodes}
+    place = Address(hosts.get(member.host, member.host), member.address.port)
+    return choose_shard(replace(member, address=place), shards)[0]
 
 
 async def _how_to_give_slots(new: Address, member: Member, address: Address, access: Access) -> str:

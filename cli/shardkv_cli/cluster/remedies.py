@@ -115,7 +115,8 @@ def _for_disagreement(seen: Survey, node: NodeReport) -> str:
         known = {line.id: line for line in each.view or () if line.joined}
         for other in seen.nodes:
             if other.line.id not in known:
-                meeting = Member(other.line.id, other.address, other.line.bus_port).meeting
+                place = Address(other.ip or other.address.host, other.address.port)
+                meeting = Member(other.line.id, place, other.line.bus_port).meeting
                 command = redis_cli_command(each.address, *meeting)
                 return f"Introduce {each.address} to the nodes that it does not know: {command}"
         for line in known.values():

@@ -79,6 +79,7 @@ class NodeReport:
     refuses_full_sync: bool = False
     is_replaced: bool = False  #: it is a primary that knows of its successor, but cannot follow it
     replaced_data: tuple[str, ...] = ()  #: the folders in its ``dir`` with its files from before a full sync
+    ip: str = ""  #: the IP address at which it has answered, also if ``address`` has a host name
 
     @property
     def lacks_replicas(self) -> bool:
@@ -228,6 +229,7 @@ async def survey(address: Address, access: Access) -> Survey:
                     view,
                     info.get("cluster_state"),
                     keys_in(facts),
+                    ip=client.ip,
                     memory=int(facts.get("used_memory", "0")),
                     operations=int(facts.get("instantaneous_ops_per_sec", "0")),
                     offset=int(facts.get("slave_repl_offset", facts.get("master_repl_offset", "0"))),

@@ -511,15 +511,26 @@ class Cluster:
         ends = link.dialler, link.acceptor
         return link in self.dead_links or ends in self.cuts or ends[::-1] in self.cuts
 
+    def _stopped_nodes(self) -> set[str]:
+        """The nodes whose main threads stand still, and so neither send nor answer probes."""
+        return set()
+
     def _probe_links(self) -> None:
-        """Do each second what the firewall and the kernels do."""
+        """Do each second what the firewall and the probes of the buses do."""
         self._at(self.now + 1, self._probe_links)
-        for host in self.hosts.values() if self.cuts or self.dead_links or self.firewall_seconds < inf else ():
+        stopped = self._stopped_nodes()
+        for host in (
+            self.hosts.values() if self.cuts or self.dead_links or stopped or self.firewall_seconds < inf else ()
+        ):
             timeout = host.settings.node_timeout
             for number, link in list(host.links.items()):
                 if min(self.now - max(link.latest.values(), default=self.now), timeout) > self.firewall_seconds:
                     self.dead_links.add(link)
-                if number > 0 and self._is_silent(link) and link.note_silence(self.now) >= timeout + _PROBE_SECONDS:
+                if number < 0 or host.name in stopped or not (self._is_silent(link) or link.acceptor in stopped):
+                    continue
+                assert host.machine is not None
+                is_excused = host.machine.excuses_silence(self.hosts[link.acceptor].disk.myself, self.now)
+                if not is_excused and link.note_silence(self.now) >= timeout + _PROBE_SECONDS:
                     self._close(host, number)
                     self._inform(host, host.lives, LinkLost(number))
 

@@ -1,13 +1,12 @@
 """Finds a connection to another node that has died silently, for example because a firewall has forgotten it.
 
-A forwarded or relayed request may block for any time, and many links of the bus are idle for good. So such a
-connection is judged by the answers of the other host's TCP, which come however busy the node there is.
+A forwarded or relayed request may block for any time. So its connection is judged by the answers of the other host's
+TCP, which come however busy the node there is. The bus also has probes of its own (``shardkv/cluster/bus/probes.py``).
 """
 
 from __future__ import annotations
 
 import socket
-from contextlib import suppress
 from math import ceil
 from typing import TYPE_CHECKING, Final
 
@@ -38,12 +37,3 @@ def probe_when_idle(sock: Polled | SocketType, config: Config) -> None:
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for option, value in ((TCP_KEEPIDLE, idle), (socket.TCP_KEEPINTVL, 1), (socket.TCP_KEEPCNT, _PROBES)):
         sock.setsockopt(socket.IPPROTO_TCP, option, value)
-
-
-def end_when_dead(sock: Polled, config: Config) -> None:
-    """The same, and on Linux end the connection just as soon if data are not acknowledged, which stops the probes."""
-    probe_when_idle(sock, config)
-    if option := getattr(socket, "TCP_USER_TIMEOUT", 0):
-        idle_ms = min(config.cluster_node_timeout, 1000 * _LONGEST_IDLE_SECONDS)
-        with suppress(OSError):  # Some sandboxes and emulators lack it.
-            sock.setsockopt(socket.IPPROTO_TCP, option, idle_ms + 1000 * _PROBES)

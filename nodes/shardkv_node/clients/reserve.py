@@ -9,6 +9,7 @@ from shardkv.state.clients.reserve import TOO_MANY_CLIENTS, is_privileged
 
 from ..process.clock import stopwatch
 from ..process.process import raise_descriptor_limit
+from ..process.resolver import resolver
 
 if TYPE_CHECKING:
     from shardkv.cluster.topology.view import ClusterView
@@ -49,7 +50,7 @@ class Reserve:
         strangers = self._find_strangers()
         if len(self._accepted) < _SIZE + _SIZE_PER_NODE * len(view.nodes):
             return True
-        hosts = {node.ip for node in view.nodes.values()}
+        hosts = {resolver.reached(node.ip) for node in view.nodes.values()}
         if strangers:
             self._refuse(min(strangers, key=lambda each: each.session.address.rpartition(":")[0].strip("[]") in hosts))
         return bool(strangers)

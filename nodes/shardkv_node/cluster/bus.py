@@ -5,7 +5,8 @@ node from its peers: handshakes time out, inbound links are limited, buffers are
 input closes the link, is counted and logs one line.
 
 Published messages wait in a backlog of their own, which all other messages overtake. The sockets have small buffers, so
-that little of it is ever ahead of a lease. While a backlog is long, publishers wait (``is_congested``).
+that little of it is ever ahead of a lease. While a backlog is long, its publishers wait (``congested_nodes``).
+A link that cannot keep up gets a second connection for these messages (``pubsub_links.py``).
 """
 
 from __future__ import annotations
@@ -18,8 +19,9 @@ from socket import IPPROTO_TCP, SO_RCVBUF, SO_SNDBUF, SOL_SOCKET, TCP_NODELAY, s
 
 import trio
 
+from shardkv.cluster.bus import probes
 from shardkv.cluster.bus.handshake import NONCE_SIZE, SEAL_OVERHEAD, Handshake, Role
-from shardkv.cluster.bus.headers import FIRST_VERSION, LinkDecoder, pack_after
+from shardkv.cluster.bus.headers import FIRST_VERSION, pack_after
 from shardkv.cluster.bus.messages import (
     COUNTER_NAMES,
     Header,
@@ -27,17 +29,29 @@ from shardkv.cluster.bus.messages import (
     Published,
     count_published,
 )
+from shardkv.cluster.bus.probes import Signal, schedule_of
 from shardkv.cluster.bus.wire import FrameReader
 from shardkv.cluster.effects import Connect, Level
 from shardkv.cluster.events import Dropped, Event, LinkAccepted, LinkId, LinkLost, LinkUp, Received
-from shardkv.cluster.timing import SLOW_ANSWER
 
 from ..clients.polled import Polled, receive, send_all
 from ..clients.readers import read_until
 from ..clients.tls import Tls
+from ..platforms import seconds_unanswered
 from ..process.tasks import start_task
-from .bus_links import LONG_BACKLOG, SENDBUF_CEILING, SOCKET_BUFFER, BusLimits, BusStatistics, Link, by_peer
+from .bus_links import (
+    LONG_BACKLOG,
+    PUBSUB_BACKLOG,
+    SENDBUF_CEILING,
+    SOCKET_BUFFER,
+    BusLimits,
+    BusStatistics,
+    Link,
+    by_peer,
+)
+from .bus_writers import Writers
 from .dialling import dial, unwrapped
+from .pubsub_links import PubSubLinks
 
 RECEIVE_SIZE = 64 * 1024  # per turn, so that a flood on one link cannot stall clients
 _GATHERED_BYTES = 8 * 1024  # per link
@@ -89,12 +103,13 @@ class Bus:
         self._accepted = 0
         self._packed: tuple[Message | None, Header | None, bytes] = (None, None, b"")
         self._ready: set[Link] = set()
-        self._writing: set[Link] = set()  # the links that have a writing task
+        self._writers = Writers(clock)
+        self._pubsub = PubSubLinks(self._writers, self._start_dial, clock)
         self._gathered: dict[Link, None] | None = None  # the links with messages that wait for the end of ``gather``
         self._tellings: dict[str, float] = {}
         self._sent = dict.fromkeys(COUNTER_NAMES.values(), 0)
         self._received = dict.fromkeys(COUNTER_NAMES.values(), 0)
-        self._bytes_sent = self._bytes_received = 0
+        self._bytes_received = 0
         self._refused = self._garbage = self.sendbuf_exceeded = self._skipped = self._oversized = 0
 
     def start(self, nursery: trio.Nursery) -> None:
@@ -105,24 +120,14 @@ class Bus:
 
     def connect(self, order: Connect) -> None:
         """Start connecting. ``LinkUp`` or ``LinkLost`` follows."""
-        assert self._nursery is not None, "the bus is not running"
-        link = Link(order.link, order.node, self._clock())
-        self._links[order.link] = link
-        start_task(
-            self._nursery,
-            "An outbound bus link",
-            self._dial,
-            link,
-            order.ip,
-            order.port,
-            afterwards=partial(self._ended, link),
-        )
+        link = self._links[order.link] = Link(order.link, order.node, self._clock(), address=(order.ip, order.port))
+        self._start_dial(link)
 
     def disconnect(self, number: LinkId) -> None:
         """Close a link or cancel its connect, and drop its queue. Does nothing if it is already closed."""
         link = self._links.pop(number, None)
         if link is not None:
-            self._flush(link)
+            self._writers.flush(link)
             link.dropped = True
             link.scope.cancel()
 
@@ -145,21 +150,24 @@ class Bus:
         payload = self._packed[2]
         if link.shortens_headers and published is None:
             link.last_header = message.header
-        link.add(payload, published)
-        if link.queued > (self.limits.sendbuf or SENDBUF_CEILING):
+        carrier = link if published is None or link.carrier is None else link.carrier
+        carrier.add(payload, published)
+        if carrier.queued > (self.limits.sendbuf or SENDBUF_CEILING):
             self.sendbuf_exceeded += 1
             self._log(
                 "warning",
-                f"Closing the cluster link with {link.node or link.peer_ip}: {link.queued} bytes are queued for it",
+                f"Closing the cluster link with {link.node or link.peer_ip}: {carrier.queued} bytes are queued for it",
             )
             del self._links[number]
             link.scope.cancel()
             return
         self._sent[COUNTER_NAMES[type(message)]] += 1
-        if self._gathered is None or link.queued > _GATHERED_BYTES or self.limits.sendbuf:
-            self._flush(link)
+        if link.queued > PUBSUB_BACKLOG:
+            self._pubsub.open(link)
+        if self._gathered is None or carrier.queued > _GATHERED_BYTES or self.limits.sendbuf:
+            self._writers.flush(carrier)
         else:
-            self._gathered[link] = None
+            self._gathered[carrier] = None
 
     def gather(self, work: Callable[[], object]) -> None:
         """Call ``work``, and send each link's messages together afterwards."""
@@ -170,39 +178,12 @@ class Bus:
         finally:
             self._gathered = outer
             for link in gathered:
-                self._flush(link)
-
-    def _flush(self, link: Link) -> None:
-        """Send a short queue at once, because a writing task costs more than the system call."""
-        if link.sock is None or link.nursery is None or link in self._writing or not link.queued:
-            return
-        link.moved_at = self._clock()
-        if link.queued <= SOCKET_BUFFER:
-            data = link.next()
-            try:
-                sent = link.sock.send(data)
-            except OSError:
-                sent = 0  # The writing task waits for buffer space, or gets the same error.
-            link.queued -= sent
-            self._bytes_sent += sent
-            if not link.queued:
-                return
-            if sent < len(data):
-                link.queue.appendleft(data[sent:])
-        self._writing.add(link)
-        start_task(
-            link.nursery,
-            "Writing to a bus link",
-            self._write,
-            link,
-            link.sock,
-            afterwards=partial(self._end_writing, link),
-        )
+                self._writers.flush(link)
 
     def use_secrets(self, secret: bytes, accepted: bytes) -> None:
         """Prove ``secret`` on new links, and accept either. Links that rest on another secret are closed."""
         self._secret, self._accepted_secret = secret, accepted
-        for link in self._links.values():
+        for link in (*self._links.values(), *self._ready):
             if link.secret not in (b"", secret, accepted):
                 link.scope.cancel()
 
@@ -212,23 +193,21 @@ class Bus:
             with suppress(OSError):  # The link is about to end.
                 self._keep_alive(sock)
 
-    def is_congested(self) -> bool:
-        """Whether publishers should wait. They do not wait for a link that stands still, whose peer may have failed."""
-        most = min(self.limits.sendbuf // 2 or LONG_BACKLOG, LONG_BACKLOG) if self._writing else 0
-        return bool(most) and any(
-            link.queued > most and self._clock() < link.moved_at + SLOW_ANSWER for link in self._writing
-        )
+    def congested_nodes(self) -> list[str]:
+        """Return the peers for whose links publishers should wait. They do not wait for a link that stands still, whose
+        peer may have failed."""
+        return self._writers.congested_nodes(min(self.limits.sendbuf // 2 or LONG_BACKLOG, LONG_BACKLOG))
 
     def totals(self) -> tuple[int, int]:
         """Return the number of established links, and the bytes that are queued on them."""
-        return len(self._ready), sum(link.queued for link in self._writing)
+        return sum(link.main is None for link in self._ready), self._writers.queued()
 
     def statistics(self) -> BusStatistics:
         """The current counters and links."""
         return BusStatistics(
             sent=dict(self._sent),
             received=dict(self._received),
-            bytes_sent=self._bytes_sent,
+            bytes_sent=self._writers.bytes_sent,
             bytes_received=self._bytes_received,
             links_refused=self._refused,
             garbage=self._garbage,
@@ -239,38 +218,78 @@ class Bus:
             links=tuple(sorted((link.record() for link in self._links.values() if link.ready), key=by_peer)),
         )
 
+    # ---------------------------------------------------------------- probes
+
+    def check_links(self, node_timeout: float, is_excused: Callable[[str], bool]) -> None:
+        """Probe the silent links, and close the dead ones. Call this every ``probes.CHECK_SECONDS``. While a node
+        ``is_excused``, the time for its answer does not begin."""
+        outbound, inbound = (schedule_of(node_timeout, is_outbound=each) for each in (True, False))
+        for link in self._ready:
+            link.silent_checks += 1
+            schedule = outbound if link.number > 0 else inbound
+            if not link.answers_probes:  # Only the kernel of an older peer can answer.
+                if link.sock is not None and seconds_unanswered(link.sock.fileno()) >= schedule.patience:
+                    link.scope.cancel()
+            elif link.silent_checks < schedule.probe:
+                continue
+            elif not link.probes or is_excused(link.node):
+                link.silent_checks = schedule.probe
+                if not link.probes:
+                    self._writers.signal(link, Signal.PROBE)
+            elif link.silent_checks >= schedule.close:
+                self._log("debug", f"Closing the cluster link with {link.node or link.peer_ip}, which does not answer")
+                link.scope.cancel()
+
+    def _take_signal(self, link: Link, signal: Signal) -> None:
+        if signal is Signal.PROBE:
+            self._writers.signal(link, Signal.ANSWER)
+        else:
+            link.probes = max(link.probes - 1, 0)
+            self._pubsub.note_answer(link)
+
     # ---------------------------------------------------------------- outbound links
 
-    async def _dial(self, link: Link, ip: str, port: int) -> None:
+    def _start_dial(self, link: Link) -> None:
+        assert self._nursery is not None, "the bus is not running"
+        start_task(self._nursery, "An outbound bus link", self._dial, link, afterwards=partial(self._ended, link))
+
+    async def _dial(self, link: Link) -> None:
         with link.scope:
             # one deadline for both connect and handshake
             deadline = trio.current_time() + self.limits.setup_timeout
             sock = None
             with trio.move_on_at(deadline):
-                sock = await self._connected(link, ip, port)
+                sock = await self._connected(link, *link.address)
             if sock is not None:
                 with closing(sock):
                     if (early := await self._set_up(link, sock, Role.DIALER, deadline)) is not None:
                         link.ready = True
-                        self._deliver(LinkUp(link.number, link.credential))
+                        if link.main is None:
+                            self._deliver(LinkUp(link.number, link.credential))
+                        else:
+                            self._writers.signal(link, Signal.PROBE)
                         await self._serve(link, sock, early)
 
     async def _connected(self, link: Link, ip: str, port: int) -> Polled | None:
         """A connection, or None. ``ip`` is a host name if the peer announces one."""
         try:
-            if not ip or not 0 < port < 65536:
-                raise ValueError("no address")
-            sock = unwrapped(await dial(self._source(), ip, port))
-            self._deliver(LinkAccepted(link.number))
+            sock = unwrapped(await dial(self._source(), ip, port, is_peer=True))
+            if link.main is None:
+                self._deliver(LinkAccepted(link.number))
             return sock if (tls := self._tls()) is None else await self._in_turn(tls.enter, sock)
-        except (OSError, ValueError) as why:
+        except OSError as why:
             self._log("debug", f"Unable to connect to the cluster bus at {ip[:64]!r}:{port}: {why}")
             return None
 
     def _ended(self, link: Link) -> None:
+        self._writers.forget(link)
+        if link.main is not None:
+            self._pubsub.end(link)
+            return
         if self._links.get(link.number) is link:
             del self._links[link.number]
-        self._writing.discard(link)
+        if link.pubsub is not None:
+            self._pubsub.end(link.pubsub)
         self._report_dropped(sum(count for _, count in link.backlog))
         if not link.dropped:
             self._deliver(LinkLost(link.number))
@@ -302,8 +321,8 @@ class Bus:
     def _end_inbound(self, link: Link, accepted: socket) -> None:
         accepted.close()
         self._strangers.pop(link, None)
-        if link.ready:
-            self._inbound -= 1
+        self._inbound -= link.ready
+        if link.ready or link.main is not None:
             self._ended(link)
 
     async def _secured(self, sock: socket, deadline: float) -> Polled | None:
@@ -329,11 +348,12 @@ class Bus:
             self._refused += 1
             self._warn("warning", link.peer_ip, f"there are {self._inbound} inbound links already")
             return False
-        self._accepted += 1
         self._inbound += 1
-        link.number = -self._accepted
         link.ready = True
-        self._links[link.number] = link
+        if link.main is None:
+            self._accepted += 1
+            link.number = -self._accepted
+            self._links[link.number] = link
         return True
 
     # ---------------------------------------------------------------- both kinds
@@ -350,47 +370,59 @@ class Bus:
     async def _set_up(self, link: Link, sock: Polled, role: Role, deadline: float) -> bytes | None:
         """Run the handshake and return the bytes that followed it. Failures are counted and logged, and return None."""
         nonce = self._nonce(NONCE_SIZE)
-        handshake = Handshake(role, nonce, self._secret, passwords=self._passwords(), accepted=self._accepted_secret)
+        joins = b"" if link.main is None else link.main.nonce
+        handshake = Handshake(
+            role, nonce, self._secret, passwords=self._passwords(), accepted=self._accepted_secret, joins=joins
+        )
         with trio.move_on_at(deadline) as timer:
             try:
                 link.peer_ip = _plain_ip(sock.getpeername()[0])
                 link.local_ip = _plain_ip(sock.getsockname()[0])
                 self._keep_alive(sock)
-                sock.setsockopt(SOL_SOCKET, SO_SNDBUF, SOCKET_BUFFER)
-                sock.setsockopt(SOL_SOCKET, SO_RCVBUF, SOCKET_BUFFER)
                 sock.setsockopt(IPPROTO_TCP, TCP_NODELAY, 1)
                 await send_all(sock, handshake.start())
                 while handshake.agreed is None and handshake.fault is None:
                     if not (data := await receive(sock, RECEIVE_SIZE)):
                         return None
                     await send_all(sock, handshake.feed(data))
+                if handshake.agreed is not None and not handshake.dialers_hello.joins:
+                    sock.setsockopt(SOL_SOCKET, SO_SNDBUF, SOCKET_BUFFER)
+                    sock.setsockopt(SOL_SOCKET, SO_RCVBUF, SOCKET_BUFFER)
             except OSError:
                 return None
         if handshake.agreed is not None and not timer.cancelled_caught:
-            link.sealer, link.credential, link.secret = handshake.sealer, handshake.credential, handshake.proven_secret
-            link.shortens_headers = handshake.agreed.version >= FIRST_VERSION
-            if handshake.unsealer is None:
-                link.reader = FrameReader(LinkDecoder())
-            else:
-                link.reader = FrameReader(LinkDecoder(), handshake.unsealer.unseal, SEAL_OVERHEAD)
-            return handshake.rest
+            return handshake.rest if self._establish(link, role, handshake) else None
         self._garbage += handshake.garbage
         self._refused += not handshake.garbage and role is Role.ACCEPTOR
         self._warn("warning", link.peer_ip, handshake.fault or "the handshake timed out")
         return None
 
+    def _establish(self, link: Link, role: Role, handshake: Handshake) -> bool:
+        """Apply what a handshake has agreed. Returns False for a pub/sub link that belongs to no link."""
+        assert handshake.agreed is not None
+        hello, version = handshake.dialers_hello, handshake.agreed.version
+        link.sealer, link.credential, link.secret = handshake.sealer, handshake.credential, handshake.proven_secret
+        link.shortens_headers, link.answers_probes = version >= FIRST_VERSION, version >= probes.FIRST_VERSION
+        link.nonce = hello.nonce
+        if role is Role.ACCEPTOR and hello.joins and not self._pubsub.join(link, hello.joins, self._links.values()):
+            self._refused += 1
+            return False
+        unseal, overhead = (None, 0) if handshake.unsealer is None else (handshake.unsealer.unseal, SEAL_OVERHEAD)
+        link.reader = FrameReader(link.decoder, unseal, overhead, is_shared=link.main is not None)
+        return True
+
     async def _serve(self, link: Link, sock: Polled, early: bytes) -> None:
         async with trio.open_nursery() as nursery:
             link.sock, link.nursery = sock, nursery
             self._ready.add(link)
-            self._flush(link)
+            self._writers.flush(link)
             try:
                 if self._take_in(link, early):
                     await read_until(sock.fileno(), partial(self._read, link, sock))
             finally:
                 link.sock = link.nursery = None
                 self._ready.discard(link)
-            if link in self._writing:
+            if self._writers.is_writing(link):
                 nursery.cancel_scope.cancel()
 
     def _read(self, link: Link, sock: Polled) -> bool:
@@ -400,6 +432,9 @@ class Bus:
         except OSError as error:
             return not isinstance(error, BlockingIOError)
         self._bytes_received += len(data)
+        link.silent_checks = 0
+        if link.main is not None:
+            self._pubsub.note_input(link)
         return not (data and self._take_in(link, data))
 
     def _take_in(self, link: Link, data: bytes) -> bool:
@@ -417,32 +452,19 @@ class Bus:
         if reader.fault is not None:
             self._garbage += 1
             self._warn("warning", link.peer_ip, reader.fault)
-        return reader.fault is None and self._links.get(link.number) is link
+        return reader.fault is None and self._links.get(link.number) is (link.main or link)
 
-    def _deliver_each(self, link: Link, messages: list[Message]) -> None:
+    def _deliver_each(self, link: Link, messages: list[Message | Signal]) -> None:
+        main = link.main or link
         for message in messages:
-            if self._links.get(link.number) is not link:
+            if self._links.get(main.number) is not main:
                 break  # the machine closed it because of the message before
+            if isinstance(message, Signal):
+                self._take_signal(link, message)
+                continue
             link.node = message.header.sender
             self._received[COUNTER_NAMES[type(message)]] += 1
-            self._deliver(Received(link.number, message, link.peer_ip, link.local_ip, link.credential))
-
-    async def _write(self, link: Link, sock: Polled) -> None:
-        while link.queued:
-            data = link.next()
-            try:
-                await send_all(sock, data)
-            except OSError:
-                return
-            link.queued, link.moved_at = link.queued - len(data), self._clock()
-            self._bytes_sent += len(data)
-            await trio.lowlevel.checkpoint()
-
-    def _end_writing(self, link: Link) -> None:
-        if link.queued:  # The writing has failed, perhaps in the middle of a frame.
-            link.scope.cancel()
-        else:
-            self._writing.discard(link)
+            self._deliver(Received(main.number, message, main.peer_ip, main.local_ip, main.credential))
 
     def _warn(self, level: Level, ip: str, why: str) -> None:
         """Log a warning about a peer, rate-limited because a misconfigured peer keeps reconnecting."""

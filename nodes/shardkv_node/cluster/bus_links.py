@@ -10,6 +10,7 @@ import trio
 
 from shardkv.cluster.admin.describe import LinkRecord
 from shardkv.cluster.bus.handshake import SEAL_OVERHEAD, Sealer
+from shardkv.cluster.bus.headers import LinkDecoder
 from shardkv.cluster.bus.messages import Header
 from shardkv.cluster.bus.wire import HEADER, FrameReader, frame
 from shardkv.cluster.events import Credential, LinkId
@@ -25,8 +26,12 @@ SENDBUF_CEILING = 1024 * 1024 * 1024
 # Messages are coalesced into sends of up to this many bytes. Larger ones are sent uncopied.
 TOGETHER = 64 * 1024
 
-# The kernel's buffer at each end of a link, in bytes. What is in there cannot be overtaken.
+# The kernel's buffer at each end of a link, in bytes. What is in there cannot be overtaken. A pub/sub link has
+# nothing that must overtake, so the kernel sizes its buffers to fit the distance.
 SOCKET_BUFFER = 128 * 1024
+
+# A link gets a pub/sub link when more bytes than this are queued on it.
+PUBSUB_BACKLOG = 1024 * 1024
 
 # Publishers wait while more bytes than this are queued on a link.
 LONG_BACKLOG = 4 * 1024 * 1024
@@ -37,7 +42,7 @@ class BusLimits:
     """Resource limits for peers. Sizes in bytes, times in seconds."""
 
     links: int = 4096
-    """Established inbound links: one per peer, and a second while it reconnects."""
+    """Established inbound links: one or two per peer, and as many again while it reconnects."""
     strangers: int = 128
     """Inbound links in handshake. Beyond this the oldest is closed; a real node needs milliseconds."""
     setup_timeout: float = LONGEST_HANDSHAKE
@@ -78,7 +83,7 @@ class BusStatistics:
 
 @dataclass(slots=True, eq=False)
 class Link:
-    """One connection, from its dial or accept until it is closed."""
+    """One connection, from its dial or accept until it is closed. A pub/sub link has the number of its main link."""
 
     number: LinkId
     node: str
@@ -93,21 +98,43 @@ class Link:
     queue: deque[bytes] = field(default_factory=deque)
     backlog: deque[tuple[bytes, int]] = field(default_factory=deque)  # payloads, each with its ``count_published``
     queued: int = 0  # bytes in both, and in the send under way
-    moved_at: float = 0.0  # when a send last began or ended
+    moved_at: float = 0.0  # when a send last began or ended, or the peer last answered on a pub/sub link
     nursery: trio.Nursery | None = None  # for the task that waits while the socket is full
+    decoder: LinkDecoder = field(default_factory=LinkDecoder)
     reader: FrameReader | None = None
     shortens_headers: bool = False
     last_header: Header | None = None  # the last one sent, if the peer reads shortened headers
     peer_ip: str = ""
     local_ip: str = ""
+    address: tuple[str, int] = ("", 0)  # where it was dialled to
+    nonce: bytes = b""  # that of the dialer, by which a pub/sub link names it
+    answers_probes: bool = False
+    silent_checks: int = 0  # since the last input
+    probes: int = 0  # those that the peer has not answered yet
+    answered_at: float = 0.0  # when this node last sent an answer
+    main: Link | None = None  # only on a pub/sub link
+    pubsub: Link | None = None  # from its dial or accept
+    pubsub_dialled_at: float = 0.0
+    carrier: Link | None = None  # the pub/sub link, once it has taken over the published messages
+    is_held: bool = False  # a pub/sub link waits for the messages that its main link has sent
 
     def add(self, payload: bytes, published: int | None) -> None:
         """Queue a payload. One with published messages goes to the backlog, where all links share its memory."""
-        self.queued += HEADER + len(payload) + (0 if self.sealer is None else SEAL_OVERHEAD)
+        self.queued += self._size_of(payload)
         if published is None:
             self.queue.append(self._frame(payload))
         else:
             self.backlog.append((payload, published))
+
+    def pass_backlog(self, other: Link) -> None:
+        """Move the published messages that wait to the end of another link's backlog."""
+        while self.backlog:
+            payload, published = self.backlog.popleft()
+            self.queued -= self._size_of(payload)
+            other.add(payload, published)
+
+    def _size_of(self, payload: bytes) -> int:
+        return HEADER + len(payload) + (0 if self.sealer is None else SEAL_OVERHEAD)
 
     def _frame(self, payload: bytes) -> bytes:
         return frame(payload if self.sealer is None else self.sealer.seal(payload))
@@ -126,13 +153,14 @@ class Link:
         return b"".join(batch) if len(batch) > 1 else first
 
     def record(self) -> LinkRecord:
-        """Its entry in CLUSTER LINKS."""
+        """Its entry in CLUSTER LINKS, which includes its pub/sub link."""
+        queued = self.queued + (0 if self.pubsub is None else self.pubsub.queued)
         return LinkRecord(
             link=self.number,
             direction="to" if self.number > 0 else "from",
             node=self.node,
             create_time=int(self.created * 1000),
-            events="rw" if self.queued else "r",
-            send_buffer_allocated=self.queued,
-            send_buffer_used=self.queued,
+            events="rw" if queued else "r",
+            send_buffer_allocated=queued,
+            send_buffer_used=queued,
         )

@@ -17,6 +17,7 @@ from shardkv.acl.node_login import login_of
 from shardkv.acl.user import hashed
 from shardkv.cluster.admin.describe import LinkRecord
 from shardkv.cluster.bus.messages import Header, OffsetReply, needs_current_offset
+from shardkv.cluster.bus.probes import CHECK_SECONDS
 from shardkv.cluster.busy import read_hint
 from shardkv.cluster.clients.front import KEY_SIZE
 from shardkv.cluster.effects import AwaitCopies
@@ -44,7 +45,7 @@ from shardkv.resp.replies import OK, Reply
 from shardkv.state.client_pause import FOREVER, Reason
 from shardkv.state.ports import CONGESTED
 
-from ..clients.dead_links import end_when_dead
+from ..clients.dead_links import probe_when_idle
 from ..clients.listeners import listen_tcp
 from ..clients.reactor import Reactor
 from ..disk.durable_files import FileLock
@@ -157,7 +158,7 @@ class ClusterNode:
         self.bus = Bus(
             deliver=self._deliver,
             after_messages=self._send_replies,
-            keep_alive=lambda sock: end_when_dead(sock, self._config),
+            keep_alive=lambda sock: probe_when_idle(sock, self._config),
             log=self._log,
             clock=self._clock,
             secret=secret,
@@ -187,7 +188,10 @@ class ClusterNode:
             stagger=self._stagger,
         )
         self._published = PublishBatches(self.driver.order, self._clock)
-        self._publishers = WaitingPublishers(self.bus.is_congested, self.flush_woken)
+        self._publishers = {
+            sharded: WaitingPublishers(partial(self._is_congested, sharded=sharded), self.flush_woken)
+            for sharded in (False, True)
+        }
         self._lease = EngineLease(self._engine, self.machine, self._clock, self.driver.submit)
         self._slot_states = SlotStateStream(self._engine, self.machine)
         self._engine.replication.downstream.copies_changed = self._report_progress_soon
@@ -284,6 +288,7 @@ class ClusterNode:
         self._file.start(nursery)
         self.shared.start(nursery)
         self.bus.start(nursery)
+        self._names.start(nursery)
         self._forwarder.start(nursery)
         self.driver.submit(self._progress())
         self.endpoint.start(nursery, self._listening, self.bus.take, self._take_hint)
@@ -293,9 +298,20 @@ class ClusterNode:
         start_task(nursery, "Migrating slots", self._jobs.run, vital=True)
         start_task(nursery, "Deleting slots", self.hidden.run, vital=True)
         start_task(nursery, "Sending published messages", self._published.run)
-        start_task(nursery, "Releasing publishers", self._publishers.run)
-        start_task(nursery, "Looking up seeds", self._names.run)
+        for publishers in self._publishers.values():
+            start_task(nursery, "Releasing publishers", publishers.run)
+        start_task(nursery, "Probing bus links", repeat, CHECK_SECONDS, self._check_links)
         start_task(nursery, "Fetching definitions", self._definitions.run)
+
+    def _check_links(self) -> None:
+        self.bus.check_links(
+            self.machine.settings.node_timeout, partial(self.machine.excuses_silence, now=self._clock())
+        )
+
+    def _is_congested(self, *, sharded: bool) -> bool:
+        """Whether a link that carries this kind of message cannot keep up."""
+        slow = self.bus.congested_nodes()
+        return bool(slow) and (not sharded or any(mate.id in slow for mate in self.machine.view.shard_mates))
 
     def _report_progress(self) -> None:
         """Report ``Progress`` to the machine periodically."""
@@ -512,7 +528,7 @@ class ClusterNode:
         """Execute a CLUSTER command that changes state and return its reply."""
         if type(order) is SendPublish:
             self._published.add(order)
-            return CONGESTED if self.bus.is_congested() else OK
+            return CONGESTED if self._is_congested(sharded=order.sharded) else OK
         was_replica = self.machine.view.me.is_replica
         bus_effects = self.driver.bus_effects
         self._ordering = True
@@ -560,9 +576,9 @@ class ClusterNode:
     def when_persisted(self, callback: Callable[[], None]) -> None:
         self._awaiting.append(callback)
 
-    def when_uncongested(self, callback: Callable[[], None]) -> None:
+    def when_uncongested(self, callback: Callable[[], None], *, sharded: bool = False) -> None:
         """See ``ClusterPort``."""
-        self._publishers.add(callback)
+        self._publishers[sharded].add(callback)
 
     def when_taken(self, slots: int, callback: Callable[[], None]) -> None:
         """See ``ClusterPort``."""

@@ -12,14 +12,17 @@ from __future__ import annotations
 
 import os
 import socket
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING
 
 import trio
 
 from shardkv.cluster.clients.routing import client_port
+from shardkv.cluster.timing import QUICK_ANSWER
 
 from ..clients.dead_links import patience_of, probe_when_idle
+from ..process.resolver import resolver
+from ..process.tasks import start_task
 
 if TYPE_CHECKING:
     from shardkv.cluster.topology.nodes import Node, NodeId
@@ -29,9 +32,53 @@ if TYPE_CHECKING:
     from ..clients.tls import Stream, Tls
 
 
-async def dial(source: str | None, host: str, port: int) -> trio.SocketStream:
-    """A TCP connection from ``bind-source-addr``, if that is set. Raises OSError and ValueError."""
-    return await trio.open_tcp_stream(host, port, local_address=source or None)
+async def dial(source: str | None, host: str, port: int, *, is_peer: bool = False) -> trio.SocketStream:
+    """A TCP connection from ``bind-source-addr``, if that is set. If the host ``is_peer``, which means a node of the
+    cluster, its last good addresses will do. Raises only OSError."""
+    if not host or not 0 < port < 65536:
+        raise socket.gaierror(socket.EAI_NONAME, "not a valid address or host name")
+    addresses = await (resolver.look_up_peer if is_peer else resolver.look_up)(host)
+    sources = await resolver.look_up_peer(source) if source else ()
+
+    async def connect(address: str) -> trio.SocketStream:
+        local = next((each for each in sources if (":" in each) == (":" in address)), sources[0] if sources else None)
+        stream = await trio.open_tcp_stream(address, port, local_address=local)
+        resolver.note_reached(host, address)
+        resolver.note_reached(source or "", local or "")
+        return stream
+
+    if len(addresses) == 1:
+        return await connect(addresses[0])
+    return await _first_to_connect(sorted(addresses, key=resolver.reached(host).__ne__), connect)
+
+
+async def _first_to_connect(
+    addresses: Sequence[str], connect: Callable[[str], Awaitable[trio.SocketStream]]
+) -> trio.SocketStream:
+    """Begin with each address when the one before has failed or is slow. Trio does that only for its own lookups."""
+    streams: list[trio.SocketStream] = []
+    errors = [OSError("no connection could be made")]
+
+    async def attempt(address: str) -> None:
+        try:
+            streams.append(await connect(address))
+            nursery.cancel_scope.cancel()
+        except OSError as error:
+            errors.append(error)
+
+    try:
+        async with trio.open_nursery() as nursery:
+            for address in addresses:
+                has_ended = trio.Event()
+                start_task(nursery, "Dialling one of several addresses", attempt, address, afterwards=has_ended.set)
+                with trio.move_on_after(QUICK_ANSWER):
+                    await has_ended.wait()
+        if not streams:
+            raise errors[-1]
+        return streams.pop()
+    finally:
+        for stream in streams:
+            stream.socket.close()
 
 
 def unwrapped(stream: trio.SocketStream) -> socket.socket:
@@ -69,16 +116,16 @@ class Dialler:
         return [(b"AUTH", user, password) if user else (b"AUTH", password)] if password else []
 
     async def stream(self, node: Node) -> Stream:
-        """A connection for a task. Raises OSError and ValueError."""
+        """A connection for a task. Raises OSError."""
         stream = await self._dial(node)
         return self._tls.dialled(stream) if self.is_secure(node) else stream
 
     async def polled(self, node: Node) -> Polled:
-        """A connection for the reactor. Raises OSError and ValueError."""
+        """A connection for the reactor. Raises OSError."""
         sock = unwrapped(await self._dial(node))
         return await self._tls.enter(sock) if self.is_secure(node) else sock
 
     async def _dial(self, node: Node) -> trio.SocketStream:
-        stream = await dial(self._config.bind_source_addr, node.ip or "127.0.0.1", self.port(node))
+        stream = await dial(self._config.bind_source_addr, node.ip or "127.0.0.1", self.port(node), is_peer=True)
         probe_when_idle(stream.socket, self._config)
         return stream

@@ -15,6 +15,7 @@ from shardkv.cluster.timing import HINT_INTERVAL
 from shardkv.extensions import is_compiled
 
 from ..process.clock import stopwatch
+from ..process.resolver import resolver
 
 if TYPE_CHECKING:
     from shardkv.cluster.machine import ClusterMachine
@@ -51,7 +52,7 @@ class SlowRequests:
         self._may_start = is_compiled("..clients.hint_thread", __package__)
         self._chain = [b""]
         self._configured: object = None
-        self._addresses: tuple[object, list[tuple[str, int]]] = None, []  #: with the token of a view, if they are final
+        self._addresses: tuple[object, list[tuple[str, int]]] = None, []  #: with what they rest on, if they are final
         self._receivers: set[NodeId] = set()  #: The peers that have those addresses.
         self._update_at = 0.0
         self.last_hint = b""
@@ -104,7 +105,13 @@ class SlowRequests:
             self.chains += 1
             thread.set_values(b"".join(self._chain[1:]))
         addresses = self._addresses_of_peers()
-        wanted = (MAGIC + view.myself.encode(), addresses, self._config.bind_source_addr, interval, most)
+        wanted = (
+            MAGIC + view.myself.encode(),
+            addresses,
+            resolver.reached(self._config.bind_source_addr),
+            interval,
+            most,
+        )
         if wanted != self._configured:
             self._configured = wanted
             thread.configure(*wanted)
@@ -115,10 +122,11 @@ class SlowRequests:
     def _addresses_of_peers(self) -> list[tuple[str, int]]:
         """Return where the hints go, the most important nodes first."""
         view = self._machine.view
-        if self._addresses[0] is not view.token:
+        if self._addresses[0] != (state := (view.token, resolver.changes)):
             peers = [node for node in view.nodes.values() if self._machine.takes_hints(node.id)]
             peers.sort(key=lambda node: (node.shard_id != view.me.shard_id, not view.votes(node)))
-            self._receivers = {node.id for node in peers}
+            self._receivers = {node.id for node in peers if resolver.reached(node.ip)}
             is_final = len(peers) + 1 == len(view.nodes)
-            self._addresses = view.token if is_final else None, [(node.ip, node.bus_port) for node in peers]
+            places = [(resolver.reached(node.ip), node.bus_port) for node in peers]
+            self._addresses = state if is_final else None, places
         return self._addresses[1]

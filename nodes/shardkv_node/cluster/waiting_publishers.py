@@ -11,7 +11,7 @@ from ..process.tasks import contained
 
 
 class WaitingPublishers:
-    """``flush`` sends the replies that the callbacks have produced."""
+    """The publishers of one kind of message. ``flush`` sends the replies that the callbacks have produced."""
 
     def __init__(self, is_congested: Callable[[], bool], flush: Callable[[], None]) -> None:
         self._is_congested = is_congested

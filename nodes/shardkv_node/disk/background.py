@@ -40,7 +40,7 @@ def start_thread(work: Callable[[], object]) -> Future[object]:
 
 
 async def in_disk_thread(work: Callable[[int], T], descriptor: int) -> T:
-    """Run a file operation in a thread. It does not queue for trio's shared limiter, which lookups of host names can
+    """Run a file operation in a thread. It does not queue for trio's shared limiter, which the dashboard's pages can
     use up. Raises RuntimeError if the system refuses a thread."""
     return await trio.to_thread.run_sync(work, descriptor, limiter=trio.CapacityLimiter(1))
 

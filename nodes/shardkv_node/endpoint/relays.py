@@ -27,6 +27,7 @@ from ..platforms import bind_without_port, has_hung_up
 from ..process.clock import stopwatch
 from ..process.periodic import Alarm
 from ..process.process import raise_descriptor_limit
+from ..process.resolver import resolver
 from ..process.tasks import start_task
 from .pipes import Pipes, TaskPipes
 
@@ -200,11 +201,13 @@ class Relays:
         config = self._config
         greeting = front.Greeting(self._myself, client.peer[:2], client.sock.getsockname()[:2], speaks_tls(config))
         client.greeting = front.pack_greeting(greeting, key)
-        upstream = client.upstream = socket.socket(socket.AF_INET6 if ":" in node.ip else socket.AF_INET)
+        if not (address := resolver.reached(node.ip)):
+            raise OSError("the cluster bus has not connected to it")
+        upstream = client.upstream = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET)
         upstream.setblocking(False)
-        if config.bind_source_addr:
-            bind_without_port(upstream, config.bind_source_addr)
-        if (code := upstream.connect_ex((node.ip, node.bus_port))) not in (0, errno.EINPROGRESS):
+        if source := resolver.reached(config.bind_source_addr):
+            bind_without_port(upstream, source)
+        if (code := upstream.connect_ex((address, node.bus_port))) not in (0, errno.EINPROGRESS):
             raise OSError(code, os.strerror(code))
         ready = partial(self._run_step, client, node, self._greet)
         self._reactor.add_reader(upstream.fileno(), ready, partial(self._give_up, client, "an internal error"))

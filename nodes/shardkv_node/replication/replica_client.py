@@ -294,13 +294,12 @@ class ReplicaClient:
                 with trio.CancelScope() as self._wait:
                     await trio.sleep_forever()
             try:
-                sock = unwrapped(await dial(self._engine.config.bind_source_addr, host, port))
-                if self._engine.config.cluster_enabled:
-                    probe_when_idle(sock, self._engine.config)
+                config = self._engine.config
+                sock = unwrapped(await dial(config.bind_source_addr, host, port, is_peer=config.cluster_enabled))
+                if config.cluster_enabled:
+                    probe_when_idle(sock, config)
             except OSError as error:
                 reason = _error_text(error)
-            except ValueError:
-                reason = "not a valid address or host name"
             else:
                 reason = await self._enter(sock)
         now = clock.stopwatch()

@@ -68,6 +68,8 @@ class Hello:
     secret: bool
     capabilities: tuple[tuple[str, int], ...] = ()
     password: bool = False
+    joins: bytes = b""
+    """The dialer of a pub/sub link names the link that it belongs to, by the nonce with which it dialled that one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -167,9 +169,10 @@ class Handshake:
         version: int = VERSION,
         passwords: Sequence[bytes] = (),
         accepted: bytes = b"",
+        joins: bytes = b"",
     ) -> None:
         """``nonce``: 32 fresh random bytes. ``secret``: empty for none; then any of ``passwords`` is proven.
-        ``accepted``: a second secret that a dialer may prove."""
+        ``accepted``: a second secret that a dialer may prove. ``joins``: see ``Hello``."""
         assert len(nonce) == NONCE_SIZE, "wrong nonce size"
         self.agreed: Agreed | None = None
         self.fault: str | None = None
@@ -182,7 +185,7 @@ class Handshake:
         self._secrets = (secret, accepted) if accepted and role is Role.ACCEPTOR else (secret,)
         self._passwords = () if secret else passwords[:PASSWORDS_MAX]
         offered = tuple(sorted((capabilities or {}).items()))
-        self._mine = Hello(version, OLDEST, nonce, bool(secret), offered, bool(self._passwords))
+        self._mine = Hello(version, OLDEST, nonce, bool(secret), offered, bool(self._passwords), joins)
         self._mine_packed = SETUP.pack(self._mine)
         self._theirs: Hello | None = None
         self._transcript = b""
@@ -192,6 +195,12 @@ class Handshake:
     def rest(self) -> bytes:
         """The bytes received after the handshake."""
         return self._cutter.held
+
+    @property
+    def dialers_hello(self) -> Hello:
+        """The first message of the link. It is valid once ``agreed`` is set."""
+        assert self._theirs is not None
+        return self._mine if self._role is Role.DIALER else self._theirs
 
     @property
     def credential(self) -> Credential:

@@ -15,6 +15,7 @@ from typing import Any, Final
 from ..failover.position import Position
 from .codec import Compiler, Malformed
 from .messages import MESSAGES, Header, Message
+from .probes import Signal
 from .wire import FRAME_LIMIT, Codec
 
 FIRST_VERSION: Final = 8
@@ -54,7 +55,9 @@ class LinkDecoder:
         self._header: Header | None = None
 
     def unpack(self, payload: bytes) -> Any:
-        """See ``Codec.unpack``."""
+        """See ``Codec.unpack``. The result may also be a ``Signal``."""
+        if len(payload) == 1:
+            return Signal(payload)
         row = _CODEC.row_of(payload)
         if row[1] not in MESSAGES or len(row) < 3:
             return _CODEC.read(row)

@@ -182,11 +182,20 @@ class FrameReader:
     """Bytes in, messages out, for one direction of one link.
 
     ``unseal`` takes the payload of an authenticated link and returns what was sealed, or raises ``Malformed``; None for
-    an unauthenticated link. ``overhead`` is how many bytes a seal adds to the largest payload.
+    an unauthenticated link. ``overhead`` is how many bytes a seal adds to the largest payload. A codec that
+    ``is_shared`` with another reader may give the same payload another meaning each time.
     """
 
-    def __init__(self, codec: Decoder = BUS, unseal: Callable[[bytes], bytes] | None = None, overhead: int = 0) -> None:
+    def __init__(
+        self,
+        codec: Decoder = BUS,
+        unseal: Callable[[bytes], bytes] | None = None,
+        overhead: int = 0,
+        *,
+        is_shared: bool = False,
+    ) -> None:
         self._codec = codec
+        self._is_shared = is_shared
         self._unseal = unseal
         self._cutter = FrameCutter(codec.limit + overhead)
         self._last: tuple[bytes | None, Any] = (None, None)  # a payload and its message: heartbeats repeat
@@ -202,7 +211,7 @@ class FrameReader:
             for payload in self._cutter.cut(data):
                 plain = payload if self._unseal is None else self._unseal(payload)
                 message = self._last[1] if plain == self._last[0] else self._codec.unpack(plain)
-                if len(plain) <= _HEARTBEAT_MAX:
+                if len(plain) <= _HEARTBEAT_MAX and not self._is_shared:
                     self._last = plain, message
                 if message is None:
                     self.skipped += 1

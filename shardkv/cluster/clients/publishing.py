@@ -5,7 +5,8 @@ suspected meanwhile. On an open link, the bus lets all other kinds of messages g
 fragments of the concatenated channel and payload, each with its offset. A fragment that does not continue the sender's
 previous one is dropped, because its beginning was lost with an earlier link.
 
-Nothing can overtake the messages that are already in the sockets' buffers, which hold less than a megabyte.
+Nothing can overtake the messages that are already in the sockets' buffers, which hold less than a megabyte. When more
+are to be sent, the bus moves them to a connection of their own, of which the machine knows nothing.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ def send_batch(core: Core, order: SendPublishBatch) -> None:
         peer = core.peers.get(node.id)
         if peer is None or node.flags & HANDSHAKE:
             continue
-        core.watch_peer(peer)  # Pings find a dead link sooner than the kernel does.
+        core.watch_peer(peer)  # Pings find a dead link sooner than the bus's probes do.
         if peer.links.is_up and peer.arrivals.answered_on == peer.links.outbound:
             _send(core, peer, order, messages)
         elif node.flags & FAILING or peer.published.waiting_bytes >= MOST_WAITING:

@@ -10,7 +10,7 @@ With a node timeout T, the rules are these:
   on voters, it also pings one of five random peers now and then. A primary pings a voter that has not answered its last
   lease request, and a voter pings a primary whose next request is overdue.
 - It replaces a link older than 0.75 T on which nothing has arrived for T/2 since an unanswered ping. What the peer
-  sends on its own link says nothing about this one. The kernel finds the dead links on which no pings travel.
+  sends on its own link says nothing about this one. The bus finds the dead links on which no pings travel.
 - It gives up a dial after T, or earlier if the peer has opened a link of its own. It dials a peer that it does not
   watch only once in T, and less often if that has failed. Most dials wait for their turn (``pacing.py``).
 - While links are accepted but bring no answer, both of those limits double each time, up to ``LONGEST_HANDSHAKE``.

@@ -21,12 +21,17 @@ if TYPE_CHECKING:
 
 def measure_lateness(core: Core, due: float) -> None:
     """Count a timer that was due at this time. It weighs as much as all earlier ones, so a single stall soon fades."""
-    before, timeout = core.lateness, core.settings.node_timeout
-    core.lateness = (before + min(core.now - due, timeout)) / 2
-    if before < timeout * RENEWAL <= core.lateness:
+    was_short = is_short_of_cpu(core)
+    core.lateness = (core.lateness + min(core.now - due, core.settings.node_timeout)) / 2
+    if is_short_of_cpu(core) and not was_short:
         core.log(
             "notice", f"This node's timers are {core.now - due:.1f} s late. It is short of CPU, or has stood still."
         )
+
+
+def is_short_of_cpu(core: Core) -> bool:
+    """Whether this node's timers are so late that it must expect the same of its peers' answers."""
+    return core.lateness >= core.settings.node_timeout * RENEWAL
 
 
 def discount_stall(core: Core, deadline: float) -> None:

@@ -164,7 +164,7 @@ def sunsubscribe(ctx: Context, *channels: bytes) -> Reply:
 # ---- publishing
 
 
-def _wait_for_bus(ctx: Context, port: ClusterPort, count: int) -> Reply:
+def _wait_for_bus(ctx: Context, port: ClusterPort, count: int, *, sharded: bool) -> Reply:
     """Slow a publisher down by delaying its reply. Its message is already on the way."""
     session = ctx.session
     pending: Reply = ctx.block((), None, lambda ctx: None, count, done=True)
@@ -174,7 +174,7 @@ def _wait_for_bus(ctx: Context, port: ClusterPort, count: int) -> Reply:
         if session.blocked is blocked is not None:
             ctx.observers.waiting.end(session, count)
 
-    port.when_uncongested(send_reply)
+    port.when_uncongested(send_reply, sharded=sharded)
     return pending
 
 
@@ -183,7 +183,7 @@ def _publish(ctx: Context, channel: bytes, message: bytes, *, sharded: bool) -> 
     one_server = ctx.session.mode.hides_cluster and ctx.sharding.stands_alone(ctx.session)
     if ctx.sharding.cluster is not None and not one_server and not ctx.applying_stream:
         if ctx.sharding.cluster.order(SendPublish(channel, message, sharded)) is CONGESTED and not ctx.inside:
-            return _wait_for_bus(ctx, ctx.sharding.cluster, count)
+            return _wait_for_bus(ctx, ctx.sharding.cluster, count, sharded=sharded)
     else:
         ctx.replication.propagation.add_message(ctx.db, ctx.words)
     return count

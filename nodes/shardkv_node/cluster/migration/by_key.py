@@ -18,6 +18,7 @@ from hiredis import ReplyError
 from shardkv.commands.keys.migrate import MigrateBatch, Outcome
 
 from ...process.tasks import start_task, vital_section
+from ..dialling import dial
 from .by_key_connections import ConnectionCache, Done, Route, outcome_of
 
 if TYPE_CHECKING:
@@ -138,8 +139,8 @@ class MigrateSender:
     async def _dial(self, batch: MigrateBatch) -> Route | Outcome:
         try:
             with trio.fail_after(batch.timeout):
-                stream = await trio.open_tcp_stream(batch.host.decode("utf-8", "surrogateescape"), batch.port)
-        except (gaierror, ValueError, trio.TooSlowError):
+                stream = await dial(None, batch.host.decode("utf-8", "surrogateescape"), batch.port)
+        except (gaierror, trio.TooSlowError):
             return Outcome(fault="connecting to the client")
         except OSError:
             return Outcome(fault="writing to target instance")

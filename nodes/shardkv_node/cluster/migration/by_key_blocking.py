@@ -8,6 +8,7 @@ from __future__ import annotations
 import socket
 import ssl
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any
 
 from hiredis import ProtocolError, Reader, ReplyError
@@ -15,6 +16,7 @@ from hiredis import ProtocolError, Reader, ReplyError
 from shardkv.commands.keys.migrate import MigrateBatch, Outcome
 
 from ...clients.tls import Tls, clear_openssl_errors
+from ...process.resolver import resolver
 from .by_key import needed_before, refusal_of
 from .by_key_connections import outcome_of, packed
 
@@ -22,9 +24,8 @@ from .by_key_connections import outcome_of, packed
 def carry_now(batch: MigrateBatch, tls: Tls | None) -> Outcome:
     """Send a batch and wait for the replies. The batch's timeout applies to each step."""
     try:
-        host = batch.host.decode("utf-8", "surrogateescape")
-        connection: socket.socket = socket.create_connection((host, batch.port), batch.timeout)
-    except (socket.gaierror, TimeoutError, UnicodeError):
+        connection = _connect(batch)
+    except (socket.gaierror, TimeoutError):
         return Outcome(fault="connecting to the client")
     except OSError:
         return Outcome(fault="writing to target instance")
@@ -37,6 +38,14 @@ def carry_now(batch: MigrateBatch, tls: Tls | None) -> Outcome:
             if tls is not None:
                 clear_openssl_errors()
             return Outcome(fault="reading from target instance")
+
+
+def _connect(batch: MigrateBatch) -> socket.socket:
+    *others, last = resolver.look_up_blocking(batch.host.decode("utf-8", "surrogateescape"), batch.timeout)
+    for address in others:
+        with suppress(OSError):
+            return socket.create_connection((address, batch.port), batch.timeout)
+    return socket.create_connection((last, batch.port), batch.timeout)
 
 
 def _exchange(connection: socket.socket, batch: MigrateBatch) -> Outcome:

@@ -187,7 +187,7 @@ class Link:
         try:
             with trio.fail_after(GREETING_SECONDS):
                 sock = await dialler.polled(self.node)
-        except (OSError, ValueError, trio.TooSlowError):
+        except (OSError, trio.TooSlowError):
             self.close()
             return
         if self.closed:
