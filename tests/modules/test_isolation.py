@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from shardkv.engine.replication.aof_replay import Replay, ReplayFault
 from shardkv.persist.rdb.writer import Snapshot
 from tests.modules import sample
 from tests.support.engine_client import EngineClient, refused
@@ -133,3 +134,9 @@ def test_what_a_core_command_changed_before_a_fault_is_propagated(
     assert b"-ERR" not in replica.pipeline(*stream)
     assert replica("DEBUG", "DIGEST") == kv("DEBUG", "DIGEST")
     assert replica("KEYS", "*") == ["b"]
+
+
+def test_a_crash_stops_a_replay_whatever_its_text(kv: EngineClient, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sample, "KeyError", OverflowError, raising=False)
+    with pytest.raises(ReplayFault, match="cannot store the key b'pile'"):
+        Replay(kv.engine).feed([[b"SAMPLE.PUSH", b"pile", b"CRASH", b"x"]])

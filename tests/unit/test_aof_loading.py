@@ -18,6 +18,8 @@ from shardkv.persist.aof.checking import FileCheck
 from shardkv.persist.aof.checksums import RunningChecksum
 from shardkv.persist.aof.marks import MarkWriter, ResumePoint
 from shardkv.persist.aof.records import encode
+from shardkv.persist.rdb.opcodes import VALKEY_PATH_HASH, VERSION_VALKEY_READ
+from shardkv.persist.rdb.payload import sealed
 from tests.support.engine_client import EngineClient
 
 NAME = "appendonly.aof"
@@ -343,7 +345,9 @@ def test_the_keys_of_a_refused_command_can_be_hidden_from_the_log(tmp_path: Path
         (b"SET cart 1 IFNEWER 7", "'SET' cannot store the key b'cart'"),
         (b"JSON.SET cart $ {", "the key b'cart'"),
         (b"BF.LOADCHUNK cart 1 damaged", "the key b'cart'"),
-        (b"FUNCTION RESTORE damaged", "a function library"),
+        (b"ZADD cart 1_0 a", "the key b'cart'"),
+        (b"SET cart 1 PXAT 1.5", "the key b'cart'"),
+        (b"FUNCTION RESTORE damaged", "'FUNCTION RESTORE' cannot store a function library"),
         (b"CLUSTER FLUSHSLOT 3", "Unknown command 'CLUSTER FLUSHSLOT'"),
     ],
 )
@@ -354,6 +358,35 @@ def test_a_write_that_cannot_be_stored_stops_the_load(tmp_path, line, named, in_
     assert named in text
     assert "--fix" not in text
     assert log.file(1) == content
+
+
+@pytest.mark.parametrize("key", [b"tenant:1", b"it's not found"])
+def test_a_key_whose_name_sounds_like_a_conflict_stops_the_load_too(tmp_path: Path, key: bytes) -> None:
+    path_hash = sealed(bytes([VALKEY_PATH_HASH, 0]), VERSION_VALKEY_READ)
+    assert f"cannot store the key {key!r}" in _refused(Log(tmp_path, encode([[b"RESTORE", key, b"0", path_hash]])))
+
+
+@pytest.mark.parametrize("path", [b"$.finance[[", b"$['already'][["])
+def test_an_unknown_path_that_sounds_like_a_conflict_stops_the_load_too(tmp_path: Path, path: bytes) -> None:
+    writes = [[b"JSON.SET", b"cart", b"$", b"{}"], [b"JSON.SET", b"cart", path, b"1"]]
+    assert "cannot store the key b'cart'" in _refused(Log(tmp_path, encode(writes)))
+
+
+@pytest.mark.parametrize("code", [b"#!js name=shop\n", b"#!lua name=shop\nalready()"])
+def test_a_library_that_does_not_load_stops_the_load(tmp_path: Path, code: bytes) -> None:
+    assert "cannot store a function library" in _refused(Log(tmp_path, encode([[b"FUNCTION", b"LOAD", code]])))
+
+
+def test_writes_that_conflict_with_the_data_are_skipped(tmp_path: Path) -> None:
+    library = [b"FUNCTION", b"LOAD", b"#!lua name=shop\nredis.register_function('one', function() end)"]
+    sound = "SET a x; HSET h f x; JSON.SET j $ {}"
+    failing = (
+        "INCR a; DECRBY a 2; HINCRBY h f 1; INCRBYFLOAT a 1; RESTORE a 0 x; JSON.ARRAPPEND j .b 1; XCLAIM s g c 0 1"
+    )
+    writes = [line.encode().split() for line in f"{sound}; {failing}".split(";")]
+    log = Log(tmp_path, encode([*writes, library, library]))
+    assert log.load()("GET", "a") == "x"
+    assert any("8 commands" in line for line in log.told)
 
 
 def test_a_string_may_outgrow_the_limit_for_clients(tmp_path: Path) -> None:
