@@ -14,6 +14,7 @@ from shardkv.config import Config
 from shardkv.engine.fast_path.replication import aof_marks
 from shardkv.engine.replication.primary_stream import Diverged, PrimaryFeed
 from shardkv.persist.aof.marks import MarkWriter
+from shardkv.persist.rdb.libraries import dump_libraries
 from shardkv.resp.request_bytes import pack_request
 from tests.support.engine_client import EngineClient, FastPathClient
 
@@ -130,3 +131,13 @@ def test_a_value_that_cannot_be_stored_ends_the_stream_and_is_named(kind: type[E
     with pytest.raises(Diverged, match="'RESTORE' cannot store the key b'cart'"):
         feed.feed(b"".join(pack_request(tuple(words)) for words in requests(f"{text};SET later 1")))
     assert b"later" not in set(client.db)
+
+
+@pytest.mark.parametrize("restored", [False, True])
+def test_a_slow_replica_loads_a_library_without_a_time_limit(restored: bool) -> None:
+    code = b"#!lua name=shop\nfor i = 1, 5e6 do end redis.register_function('one', function() return 1 end)"
+    client, feed = replica(EngineClient)
+    client.engine.time.stopwatch = iter(range(10**9)).__next__  # one second per reading
+    words = (b"RESTORE", dump_libraries([code])) if restored else (b"LOAD", code)
+    feed.feed(pack_request((b"FUNCTION", *words)))
+    assert client.engine.scripts.library_codes() == [code]
