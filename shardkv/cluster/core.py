@@ -41,7 +41,7 @@ from .leases.promises import Promises
 from .migration.slot_state import SlotState
 from .migration.state import Doubts, Fence, Losses, Strays, Succession
 from .peers import Failure, Peer, Pings
-from .phases import Phase, Standing
+from .phases import IS_LOADING, Phase, Standing
 from .quorum.state import Backing, Leadership, Recording, Replies, Selection, Standbys
 from .state import GossipRate, Health, Pacing, Partners, Search, Watching
 from .timing import RECHECK, RECONNECTING, SLOW_ANSWER
@@ -78,7 +78,7 @@ class Core:
         # Who may serve
         self.left_shard_at = float("-inf")
         """When this node last changed its shard. An answer to a request up to then is about the former shard."""
-        self.standing = Standing(Phase.LOADING, "it is loading its data")
+        self.standing = Standing(Phase.LOADING, IS_LOADING)
         self.was_confirmed = False
         """Whether this node was confirmed after the last event (``confirmation.py``)."""
         self.has_certain_claims = False

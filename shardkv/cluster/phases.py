@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from enum import Enum
-from typing import NamedTuple
+from typing import Final, NamedTuple, Self
 
 
 class Phase(Enum):
@@ -22,9 +22,49 @@ class Phase(Enum):
     STOPPING = "stopping"
 
 
+class ReasonCode(Enum):
+    """Why a node does not answer clients, for programs. The values are those of ``shardkv_not_ready_code`` in INFO."""
+
+    NONE = ""
+    LOADING = "loading"
+    STOPPING = "stopping"
+    JUST_STARTED = "just-started"
+    NOT_JOINED = "not-joined"
+    CLUSTER_DOWN = "cluster-down"
+    CUT_OFF = "cut-off"  #: from the primary that is named
+    GIVEN_UP = "given-up"
+    REPLACED = "replaced"
+    AWAITING_COPIES = "awaiting-copies"  #: the nodes that are named may have more data
+    BETTER_COPY = "better-copy"  #: the node that is named has more data
+    NO_LEASE = "no-lease"
+    NO_LEADERSHIP = "no-leadership"
+    TOO_FEW_REPLICAS = "too-few-replicas"
+    OUTSIDE_SET = "outside-in-sync-set"
+    STALE = "stale"
+    REFUSES_SYNC = "refuses-full-sync"
+    DISK_FAULT = "disk-fault"
+
+
+class Reason(str):
+    """A sentence for people. Programs use its ``code``, and the IDs of the ``nodes`` that it is about."""
+
+    code: ReasonCode
+    nodes: tuple[str, ...]
+
+    def __new__(cls, sentence: str = "", code: ReasonCode = ReasonCode.NONE, nodes: tuple[str, ...] = ()) -> Self:
+        reason = super().__new__(cls, sentence)
+        reason.code, reason.nodes = code, nodes
+        return reason
+
+
+NO_REASON: Final = Reason()
+IS_LOADING: Final = Reason("it is loading its data", ReasonCode.LOADING)
+JUST_STARTED: Final = Reason("it has just started", ReasonCode.JUST_STARTED)
+
+
 class Standing(NamedTuple):
     """A node's phase, and the reason why it does not answer clients as its role requires. The reason is empty if it
     does answer."""
 
     phase: Phase
-    reason: str = ""
+    reason: Reason = NO_REASON

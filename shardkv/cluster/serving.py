@@ -31,7 +31,7 @@ from .failover.tail import end_fetch_if_done
 from .leases.confirmation import GIVEN_UP, NO_LEADERSHIP, NO_LEASE, is_confirmed, why_unconfirmed
 from .liveness.failure_detection import assess_if_due, is_lost_alone
 from .migration.slot_claims import announce
-from .phases import Phase, Standing
+from .phases import IS_LOADING, NO_REASON, Phase, Reason, ReasonCode, Standing
 from .quorum.durability import is_member, is_standby
 from .quorum.leading import awaits_replicas, has_leadership, lead_shard
 from .quorum.replies import TOO_FEW_REPLICAS, allow_time_to_ask, await_copies
@@ -40,6 +40,10 @@ from .voters.leases import renew_lease
 
 if TYPE_CHECKING:
     from .core import Core
+
+_CLUSTER_DOWN = Reason("the cluster is down, as this node sees it", ReasonCode.CLUSTER_DOWN)
+_OUTSIDE_SET = Reason("its copy is not in the in-sync set", ReasonCode.OUTSIDE_SET)
+_NOT_JOINED = Reason("it has not joined a cluster with slots", ReasonCode.NOT_JOINED)
 
 
 def advance(core: Core) -> None:
@@ -67,22 +71,22 @@ def advance(core: Core) -> None:
 def _standing(core: Core) -> Standing:
     """Return the node's phase, and the reason if it may not answer clients."""
     view = core.view
-    down = "" if view.state == "ok" else "the cluster is down, as this node sees it"
+    down = NO_REASON if view.state == "ok" else _CLUSTER_DOWN
     if core.data.loading:
-        return Standing(Phase.LOADING, "it is loading its data")
+        return Standing(Phase.LOADING, IS_LOADING)
     if view.is_given_up:
         return Standing(Phase.GIVEN_UP, GIVEN_UP)
     may_be_cut = not down and any(is_lost_alone(core, view.nodes[node]) for node in core.suspects)
-    cut = _cut_from_primary(core) if may_be_cut else ""
+    cut = _cut_from_primary(core) if may_be_cut else NO_REASON
     if view.me.is_replica:
         candidacy = core.election.candidacy
         phase = Phase.CAMPAIGNING if candidacy is not None and candidacy.epoch else Phase.FOLLOWING
-        outside = "" if is_member(core) or is_standby(core) else "its copy is not in the in-sync set"
+        outside = NO_REASON if is_member(core) or is_standby(core) else _OUTSIDE_SET
         return Standing(phase, down or cut or outside)
     if view.is_replaced(view.me):
         return Standing(Phase.AWAITING_LEASE, why_unconfirmed(core, core.now))
     if not core.needs_lease:
-        return Standing(Phase.IDLE, down or cut if view.assigned else "it has not joined a cluster with slots")
+        return Standing(Phase.IDLE, down or cut if view.assigned else _NOT_JOINED)
     if core.comparison.pending:
         return Standing(Phase.COMPARING, core.comparison.reason)
     if down and not core.health.backed:
@@ -105,14 +109,15 @@ def _note_confirmation(core: Core) -> None:
         announce(core)
 
 
-def _cut_from_primary(core: Core) -> str:
+def _cut_from_primary(core: Core) -> Reason:
     """Return why this node cannot serve its clients, if it cannot reach its primary or the front although other nodes
     can."""
     view = core.view
     for node in (view.my_shard_primary, serving(view) if core.settings.endpoint_port else None):
         if node is not None and is_lost_alone(core, node):
-            return f"it cannot reach the primary {node.address}, although other nodes can"
-    return ""
+            text = f"it cannot reach the primary {node.address}, although other nodes can"
+            return Reason(text, ReasonCode.CUT_OFF, (node.id,))
+    return NO_REASON
 
 
 def _enter(core: Core, standing: Standing) -> None:

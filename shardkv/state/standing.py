@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..cluster.phases import Phase, Standing
+from ..cluster.phases import IS_LOADING, Phase, Reason, ReasonCode, Standing
 from ..cluster.quorum.replies import TOO_FEW_REPLICAS
 from .context import Context
 
@@ -11,17 +11,18 @@ def standing(ctx: Context) -> Standing:
     """The cluster machine's standing (``cluster/serving.py``), with what only the engine knows."""
     readiness, replication, cluster = ctx.readiness, ctx.replication, ctx.sharding.cluster
     if replication.stopping.waiting:
-        return Standing(Phase.STOPPING, "it is shutting down")
+        return Standing(Phase.STOPPING, Reason("it is shutting down", ReasonCode.STOPPING))
     if readiness.loading or not replication.restored:
-        return Standing(Phase.LOADING, "it is loading its data")
+        return Standing(Phase.LOADING, IS_LOADING)
     alone = Standing(Phase.FOLLOWING if replication.is_replica else Phase.SERVING)
     phase, reason = alone if cluster is None else cluster.machine.standing
     if readiness.disk_fault is not None:
-        reason = f"it cannot write to its disk: {readiness.disk_fault.removeprefix('MISCONF ')}"
+        error = readiness.disk_fault.removeprefix("MISCONF ")
+        reason = Reason(f"it cannot write to its disk: {error}", ReasonCode.DISK_FAULT)
     elif replication.sync_refusal:
-        reason = f"it keeps its data, because {replication.sync_refusal}"
+        reason = Reason(f"it keeps its data, because {replication.sync_refusal}", ReasonCode.REFUSES_SYNC)
     elif replication.stale and phase is not Phase.GIVEN_UP:
-        reason = "it is not in step with its primary"
+        reason = Reason("it is not in step with its primary", ReasonCode.STALE)
     elif not reason and readiness.lacks_replicas and replication.quorum_acks.waits:
         reason = TOO_FEW_REPLICAS
     return Standing(phase, reason)

@@ -20,6 +20,8 @@ OURS: Final = {
     "shardkv_data_plane": "whether the data plane is compiled",
     "shardkv_phase": "from loading to stopping",
     "shardkv_not_ready": "why the node does not answer as its role requires",
+    "shardkv_not_ready_code": "the same for programs",
+    "shardkv_not_ready_nodes": "the nodes that this reason is about",
     "cluster_lateness_ms": "how late a cluster node's timers are",
     "cluster_dropped_messages": "the published messages that could not be sent to a node",
     "python_version": "what runs us",

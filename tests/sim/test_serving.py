@@ -112,6 +112,8 @@ def test_a_restarted_primary_names_the_copy_that_it_waits_for(seed):
         Phase.COMPARING,
         f"waiting for a copy that may have more data: {world.id('n1')}",
     )
+    reason = world.machine("n0").standing.reason
+    assert (reason.code.value, reason.nodes) == ("awaiting-copies", (world.id("n1"),))
 
 
 # ---- the rules

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING
 
 from ..bus.messages import StepAside
 from ..peers import Peer
+from ..phases import JUST_STARTED, Reason, ReasonCode
 from ..quorum.durability import evidence, guarding_set, is_member
 from ..quorum.leading import ask_acceptors
 from ..retries import next_attempt
@@ -72,13 +73,15 @@ def _compare_as_primary(core: Core) -> None:
     if awaited or core.data.loading or not _may_elect(core):
         comparison.electable_since = core.now
     if best is not None and not _has_waited_in_vain(core):
-        comparison.reason = f"the copy on {best.id} has more data, and is asked to take over"
+        text = f"the copy on {best.id} has more data, and is asked to take over"
+        comparison.reason = Reason(text, ReasonCode.BETTER_COPY, (best.id,))
         _step_aside(core, best)
     elif awaited:
-        comparison.reason = f"waiting for a copy that may have more data: {', '.join(awaited)}"
+        text = f"waiting for a copy that may have more data: {', '.join(awaited)}"
+        comparison.reason = Reason(text, ReasonCode.AWAITING_COPIES, tuple(awaited))
         _step_aside_through_replicas(core)
     elif core.data.loading or core.now < core.started + core.settings.writable_delay:
-        comparison.reason = "it has just started"
+        comparison.reason = JUST_STARTED
     else:
         if best is not None:
             core.log("warning", f"Replica {best.id} has more data than I have but did not take over. Serving clients.")

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from math import inf
 
 from ..bus.messages import FORCEACK, PAUSED
+from ..phases import NO_REASON, Reason
 from ..timing import VOTE_LIFE
 from ..topology.nodes import NodeId
 
@@ -155,8 +156,8 @@ class Comparison:
     asked_since: float
     pending: bool = False
     """This node is a primary, and may not serve until the comparison has ended."""
-    reason: str = ""
-    """What this node waits for, in words for the operator."""
+    reason: Reason = NO_REASON
+    """What this node waits for."""
     best: NodeId | None = None
     """The node that should take over, once that is known."""
     electable_since: float = 0.0

@@ -22,7 +22,7 @@ from math import inf
 from typing import TYPE_CHECKING
 
 from ..leases.write_lease import leased_until
-from ..phases import Phase
+from ..phases import Phase, Reason, ReasonCode
 from ..timing import FIRST_REPLY, GATHERING, RENEWAL, SLOW_ANSWER
 from ..voters.acceptors import is_majority_reachable
 from .in_sync import AwaitCopies, Copy
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from ..core import Core
 
 
-TOO_FEW_REPLICAS = "it has fewer in-sync replicas than min-replicas-to-write"
+TOO_FEW_REPLICAS = Reason("it has fewer in-sync replicas than min-replicas-to-write", ReasonCode.TOO_FEW_REPLICAS)
 
 
 def allow_time_to_ask(core: Core) -> None:

@@ -45,6 +45,8 @@ def _server(ctx: Context, facts: Facts) -> Fields:
         ("shardkv_data_plane", "pure" if ctx.readiness.fast_path is None else "compiled"),
         ("shardkv_phase", phase.value),
         ("shardkv_not_ready", " ".join(reason.split())),
+        ("shardkv_not_ready_code", reason.code.value),
+        ("shardkv_not_ready_nodes", ",".join(reason.nodes)),
         ("python_version", facts["python"]),
         ("os", facts["os"]),
         ("arch_bits", 64),
