@@ -104,7 +104,7 @@ class _GroupedByTask(click.Group):
 def main() -> None:
     """Create, check, monitor and change clusters of shardkv (or Redis) nodes, and inspect their files.
 
-    Exit codes: 0 success; 1 refused, failed or problems found; 2 usage error.
+    Exit codes: 0 success; 1 refused, failed or problems found; 2 usage error; 3 could not be verified.
     """
 
 

@@ -20,7 +20,8 @@ from shardkv.errors import ReplyError
 
 from .access import Access
 from .address import Address
-from .exits import Failure
+from .exits import Failure, Unchanged
+from .server_texts import Error, says
 
 Reply: TypeAlias = bytes | int | ReplyError | list["Reply"] | None
 T = TypeVar("T")
@@ -30,15 +31,24 @@ READ_SIZE = 65536
 PORTION = 500  # requests sent before their replies are read
 # Enough to be quick on a cluster of a thousand nodes, and far from the usual limit of 1024 open files.
 AT_ONCE = 100
-#: What to do about an error reply that contains these words.
-_ADVICE = {
-    "NOAUTH": "give the password with --password or REDISCLI_AUTH, and its user with --user",
-    "cluster support disabled": "it is a standalone server or an endpoint port; give the port of a cluster node",
-}
+#: OpenSSL's X509_V_ERR_CERT_HAS_EXPIRED.
+_EXPIRED = 10
 
 
 class Unreachable(Failure):
     """Nothing accepts connections at a node's address."""
+
+
+class NoHandshake(Unreachable):
+    """A node has accepted the connection, but has not finished the TLS handshake within the timeout."""
+
+
+class TlsFailure(Failure):
+    """A node has answered, but the TLS handshake has failed."""
+
+
+class ExpiredCertificate(TlsFailure):
+    """A node has shown a certificate that has expired."""
 
 
 class Closed(Failure):
@@ -60,6 +70,14 @@ class Refused(Failure):
 def is_loading(reply: Reply) -> bool:
     """Whether a reply is LOADING, so that the request must be retried."""
     return isinstance(reply, ReplyError) and reply.code == "LOADING"
+
+
+def _advice_for(error: ReplyError) -> str:
+    if error.code == "NOAUTH":
+        return " (give the password with --password or REDISCLI_AUTH, and its user with --user)"
+    if says(error, Error.NO_CLUSTER):
+        return " (it is a standalone server or an endpoint port; give the port of a cluster node)"
+    return ""
 
 
 class Client:
@@ -107,8 +125,7 @@ class Client:
         reply = await self.call(*words)
         if isinstance(reply, ReplyError):
             shown = "AUTH" if words[0] == "AUTH" else " ".join(str(word) for word in words[:2]).upper()
-            advice = "".join(f" ({text})" for words, text in _ADVICE.items() if words in reply.text)
-            raise Refused(f"{self.address} answered {shown} with: {reply.text}{advice}", reply)
+            raise Refused(f"{self.address} answered {shown} with: {reply.text}{_advice_for(reply)}", reply)
         return reply
 
     async def text(self, *words: str | int) -> str:
@@ -129,7 +146,7 @@ class Client:
         """The error with which the node would reject a command before running it. The command is only queued in a
         transaction, so a node that does not allow MULTI and DISCARD tells nothing."""
         discarded = await self.call("DISCARD")
-        if not (isinstance(discarded, ReplyError) and "without MULTI" in discarded.text):
+        if not says(discarded, Error.NO_TRANSACTION):
             return None
         if isinstance(await self.call("MULTI"), ReplyError):
             return None
@@ -139,10 +156,8 @@ class Client:
     async def require(self, command: str, *arguments: str | int) -> None:
         """Raises Failure if the node has disabled a command, or denies it to this user."""
         error = await self.refusal(*command.split(), *arguments)
-        if error is not None and (error.code == "NOPERM" or error.text.startswith("ERR unknown command")):
-            raise Failure(
-                f"this needs {command}, which {self.address} does not allow: {error.text.strip()} (nothing was changed)"
-            )
+        if error is not None and (error.code == "NOPERM" or says(error, Error.UNKNOWN_COMMAND)):
+            raise Unchanged(f"this needs {command}, which {self.address} does not allow: {error.text.strip()}")
 
     async def snapshot(self, take: Callable[[bytes], object]) -> int:
         """SYNC: passes on the node's snapshot in chunks and returns its size. The connection is unusable afterwards.
@@ -214,20 +229,28 @@ async def connect(address: Address, access: Access) -> AsyncIterator[Client]:
 
 
 async def _reach(address: Address, access: Access) -> Stream:
+    stream = None
     try:
         with trio.fail_after(access.timeout):
-            return await open_stream(address, access)
+            stream = await trio.open_tcp_stream(address.host, address.port)
+            return await _secured(stream, address, access)
     except trio.TooSlowError:
-        advice = "" if access.tls is None else " (a port without TLS does not answer --tls)"
-        raise Unreachable(f"{address} cannot be reached: no answer within {access.timeout:g} s{advice}") from None
+        text = f"{address} cannot be reached: no answer within {access.timeout:g} s"
+        if stream is None:
+            raise Unreachable(text) from None
+        raise NoHandshake(f"{text} (a port without TLS does not answer --tls)") from None
     except OSError as error:
         raise Unreachable(f"{address} cannot be reached: {why(error)}") from None
     except trio.BrokenResourceError as error:
-        if isinstance(error.__cause__, ssl.SSLCertVerificationError):
-            advice = f"{error.__cause__.verify_message}; --cacert names the CA that has signed it"
-        else:
+        text, cause = f"{address} cannot be reached over TLS: {why(error)}", error.__cause__
+        if not isinstance(cause, ssl.SSLCertVerificationError):
             advice = "it may be a port without TLS, or require a client certificate: --cert and --key"
-        raise Failure(f"{address} cannot be reached over TLS: {why(error)} ({advice})") from None
+        elif cause.verify_code == _EXPIRED:
+            advice = "renew the certificate's files on its host, and restart the node"
+            raise ExpiredCertificate(f"{text} ({cause.verify_message}; {advice})") from None
+        else:
+            advice = f"{cause.verify_message}; --cacert names the CA that has signed it"
+        raise TlsFailure(f"{text} ({advice})") from None
 
 
 async def _log_in(client: Client, access: Access) -> None:
@@ -236,14 +259,17 @@ async def _log_in(client: Client, access: Access) -> None:
         await client.ask("AUTH", *credentials)
     # Turn off cluster-proxy for this connection, to see this node's own data. Servers that reject this have no proxy.
     reply = await client.call("CLIENT", "CAPA", "cluster")
-    if isinstance(reply, ReplyError) and reply.text.startswith(("DENIED", "ERR max number of clients")):
+    if isinstance(reply, ReplyError) and says(reply, Error.TURNED_AWAY):
         raise Refused(f"{client.address} refuses the connection: {reply.text}", reply)
 
 
 async def _why_closed(address: Address, access: Access) -> str:
     """The likely reason why a node has closed a connection before its first reply, as the end of a sentence."""
     if access.tls is not None:  # TLS 1.3 checks the client only after its handshake has ended
-        return " after the TLS handshake: it probably wants a client certificate from its CA (--cert and --key)"
+        return (
+            " after the TLS handshake: it probably wants a client certificate from its CA (--cert and --key), which "
+            "must not have expired"
+        )
     if await speaks_tls(address, access.timeout):
         return ": it speaks TLS there (use --tls, with --cacert, --cert and --key as needed)"
     return ""
@@ -262,7 +288,10 @@ async def speaks_tls(address: Address, seconds: float) -> bool:
 
 async def open_stream(address: Address, access: Access) -> Stream:
     """A connection, over TLS if ``access`` has a context. Raises OSError, and BrokenResourceError where TLS fails."""
-    stream = await trio.open_tcp_stream(address.host, address.port)
+    return await _secured(await trio.open_tcp_stream(address.host, address.port), address, access)
+
+
+async def _secured(stream: trio.SocketStream, address: Address, access: Access) -> Stream:
     if access.tls is None:
         return stream
     secure = trio.SSLStream(stream, access.tls, server_hostname=address.host)

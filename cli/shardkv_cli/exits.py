@@ -1,6 +1,6 @@
 """Exit codes, one-line error messages, and the entry point for async commands.
 
-0: success. 1: refused, failed, or problems found. 2: usage error (from click).
+0: success. 1: refused, failed, or problems found. 2: usage error (from click). 3: could not be verified.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from .shell_commands import printable
 
 OK = 0
 PROBLEM = 1
+UNVERIFIED = 3
 
 T = TypeVar("T")
 
@@ -26,6 +27,34 @@ class Failure(click.ClickException):
 
     def format_message(self) -> str:
         return printable(self.message, keep="\n\t")
+
+    @property
+    def after_changes(self) -> str:
+        """The message, for a command whose earlier steps have changed something."""
+        return self.message
+
+
+class Unchanged(Failure):
+    """A refusal before the first change. A short ``hint`` or a longer ``advice`` gives the way out."""
+
+    def __init__(self, reason: str, advice: str = "", *, hint: str = "") -> None:
+        end = f". {advice}" if advice else ""
+        super().__init__(f"{reason} (nothing was changed{f'; {hint}' if hint else ''}){end}")
+        self._after_changes = f"{reason}{f'; {hint}' if hint else ''}{end}"
+
+    @property
+    def after_changes(self) -> str:
+        return self._after_changes
+
+
+class Resumable(Failure):
+    """A command has stopped after some changes, and the message says how to finish them."""
+
+
+class Unverified(Failure):
+    """Nothing is known to be wrong, but the result could not be verified. That calls for no repair or repetition."""
+
+    exit_code = UNVERIFIED
 
 
 def run(main: Callable[[], Awaitable[T]]) -> T:

@@ -18,6 +18,7 @@ from shardkv.values.corruption import Malformed
 
 from .client import Client
 from .exits import Failure
+from .server_texts import Error, says
 
 #: The commands of a replication stream that change search definitions. They go to every primary.
 DEFINITION_COMMANDS: Final = frozenset(
@@ -50,7 +51,7 @@ async def requests_of_server(client: Client, *, replace: bool) -> list[list[byte
     if isinstance(packed := await client.call("_FT.DEFINITIONS"), bytes):
         return _repeatable(unpackb(packed), replace)
     names = await client.call("FT._LIST")
-    if isinstance(names, ReplyError) and "unknown command" not in names.text:
+    if isinstance(names, ReplyError) and not says(names, Error.UNKNOWN_COMMAND):
         raise Failure(f"{client.address} answered FT._LIST with: {names.text}")
     if not names or isinstance(names, ReplyError):
         return []

@@ -17,7 +17,7 @@ from rich.table import Table
 from .cluster.plan import ClusterPlan, Step
 from .cluster.survey import NodeReport
 from .cluster.view import SLOTS, count_slots, show_ranges
-from .exits import Failure
+from .exits import Failure, Unverified
 from .fitting import Column, FittingTable
 from .shell_commands import printable
 
@@ -63,7 +63,8 @@ def errors_as_json(wanted: bool, **heading: Any) -> Iterator[None]:
         yield
     except Failure as failure:
         if wanted:
-            emit({**heading, "error": failure.message})
+            result = {"result": "unverified"} if isinstance(failure, Unverified) else {}
+            emit({**heading, **result, "error": failure.message})
         raise
     except click.Abort:
         if wanted:

@@ -12,7 +12,7 @@ import click
 
 from ..access import Access, access_options, json_option
 from ..address import Address, parse_address
-from ..exits import Failure
+from ..exits import Failure, Resumable, Unchanged, Unverified
 from ..render import show
 from .check import Finding, examine
 from .copies import why_irreplaceable
@@ -55,16 +55,16 @@ def if_unfinished(advice: str) -> Iterator[None]:
     """Around the steps that change a cluster: a Failure says how to finish or undo them, unless it does already."""
     try:
         yield
+    except (Unchanged, Resumable, Unverified):
+        raise
     except Failure as failure:
-        if "nothing was changed" in failure.message or "same command again" in failure.message:
-            raise
-        raise Failure(f"{failure.message} ({advice})") from None
+        raise Resumable(f"{failure.message} ({advice})") from None
 
 
 def protect_copy(seen: Survey, node: NodeReport, *, allow_data_loss: bool) -> None:
     """Raises Failure if a node's data must not be given up."""
     if not allow_data_loss and (reason := why_irreplaceable(seen, node)):
-        raise Failure(f"{reason}. Do what check says, or give them up with --allow-data-loss (nothing was changed)")
+        raise Unchanged(f"{reason}. Do what check says, or give them up with --allow-data-loss")
 
 
 async def protect_copy_now(address: Address, node: NodeReport, access: Access, *, allow_data_loss: bool) -> None:
@@ -86,7 +86,7 @@ def refuse_unhealthy(seen: Survey) -> None:
     wrong: list[Finding] = [finding for finding in examine(seen) if finding.kind in UNSAFE]
     if wrong:
         listed = "; ".join(finding.text for finding in wrong)
-        raise Failure(f"the cluster is not healthy: {listed} (nothing was changed; see check and fix)")
+        raise Unchanged(f"the cluster is not healthy: {listed}", hint="see check and fix")
 
 
 def find(seen: Survey, word: str) -> NodeReport:
@@ -121,7 +121,7 @@ def names_of(host: str) -> set[str]:
 def not_a_primary(seen: Survey, replica: NodeReport) -> Failure:
     """The error for a replica that is named where a primary is needed."""
     primary = next((f" of {node.address}" for node in seen.nodes if node.line.id == replica.line.primary), "")
-    return Failure(f"{replica.address} is a replica{primary}: name a primary (nothing was changed)")
+    return Unchanged(f"{replica.address} is a replica{primary}: name a primary")
 
 
 def primaries_of(seen: Survey) -> list[NodeReport]:

@@ -306,6 +306,14 @@ def unmet_intentions(seen: Survey) -> Iterator[Finding]:
         yield Finding("missing-replicas", text, short, serious=False)
 
 
+def single_copies(seen: Survey) -> Iterator[Finding]:
+    """Shards with ``durability quorum`` whose writes are acknowledged by one node alone."""
+    if alone := tuple(str(owner.address) for owner, *replicas in seen.live_shards() if owner.quorum and not replicas):
+        repair = admin_command("add-node", "NEW_HOST:PORT", seen.asked, "--replica-of", alone[0])
+        text = f"durability quorum cannot protect primaries without a live replica: {', '.join(alone)} (run {repair})"
+        yield Finding("single-copy", text, alone, serious=False)
+
+
 def replicas_of(seen: Survey) -> Counter[str]:
     """How many healthy replicas follow each primary id."""
     return Counter(
@@ -379,6 +387,7 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool, data: 
         *differing_configurations(told),
         *foreign_replicas(seen),
         *unmet_intentions(seen),
+        *single_copies(seen),
         *replaced_data(seen),
     ]
     findings.sort(key=lambda finding: not finding.serious)
@@ -409,7 +418,11 @@ def summary(seen: Survey, problems: int) -> str:
     replicas = str(spread[0]) if len(spread) == 1 else f"{spread[0]} to {spread[-1]}"
     if problems:
         return f"{problems} problem(s) found. --json lists them."
-    caveat = " Read the warnings: a failure could find it unprepared." if any(risks(seen)) else ""
+    caveat = (
+        " Read the warnings: a failure could find it unprepared."
+        if any(risks(seen)) or any(single_copies(seen))
+        else ""
+    )
     return (
         f"Healthy: {SLOTS} slots served by {len(primaries)} primaries with {replicas} replica(s) each, "
         f"and all {len(seen.nodes)} nodes agree.{caveat}"

@@ -20,6 +20,7 @@ from ..access import Access
 from ..address import Address
 from ..client import Client, Reply, connect
 from ..exits import Failure
+from ..server_texts import Error, says
 
 #: For each replica, the differing keys that are named, and the differing slots in which they are looked for.
 KEYS_NAMED: Final = 10
@@ -220,7 +221,7 @@ async def _call(client: Client, *words: str | int | bytes) -> Reply:
     reply = await client.call("REPLCOMPARE", *words)
     if not isinstance(reply, ReplyError):
         return reply
-    if reply.text.startswith("ERR unknown command"):
+    if says(reply, Error.UNKNOWN_COMMAND):
         raise Failure(f"{client.address} is too old to be compared (that needs shardkv 0.6 or later)")
     raise Failure(f"{client.address} answered: {reply.text}")
 

@@ -8,6 +8,7 @@ from functools import cmp_to_key
 from shardkv.cluster.failover.position import Position
 
 from .survey import NodeReport, Survey
+from .view import SLOTS
 
 
 def best_first(copies: Sequence[NodeReport]) -> list[NodeReport]:
@@ -34,10 +35,10 @@ def why_irreplaceable(seen: Survey, node: NodeReport) -> str:
     """Why a node without slots may have the only copy of an acknowledged write; empty if its primary has them all."""
     risk = f"{node.former_address or node.address} may have the only copy of acknowledged writes"
     for other in seen.nodes:
-        if other.phase == "comparing" and node.line.id in other.not_ready:
+        if other.phase == "comparing" and node.line.id in other.not_ready_nodes:
             return f"{risk}, and {other.address} waits for them"
     primary = seen.primary_of(node)
-    has_data = node.keys or node.phase == "loading" or (node.last_write and node.last_write.offset)
+    has_data = node.keys or node.sign_of_life or node.phase == "loading" or (node.last_write and node.last_write.offset)
     if primary is None or not primary.line.slots or not has_data:
         return ""
     if primary.failure is not None:
@@ -45,3 +46,9 @@ def why_irreplaceable(seen: Survey, node: NodeReport) -> str:
     if primary.phase in ("loading", "comparing") or (primary.is_unconfirmed and not node.linked):
         return f"{risk}, because its primary {primary.address} is not confirmed"
     return ""
+
+
+def has_all_writes(seen: Survey) -> bool:
+    """Whether each slot has a primary that answers and is confirmed, so that no copy outside the cluster is needed."""
+    owners = [node for node in seen.nodes if node.failure is None and node.phase != "loading"]
+    return sum(node.line.slot_count for node in owners if not node.is_unconfirmed) >= SLOTS

@@ -15,7 +15,7 @@ import click
 from ..access import Access, access_options, json_option, wait_option
 from ..address import Address, address_word, address_words
 from ..client import Client, all_or_first_failure, connect, each
-from ..exits import Failure, run
+from ..exits import Failure, Unchanged, run
 from ..render import Progress, emit, errors_as_json, plan_document, plan_table, plan_warnings, show
 from .forming import NotMet, examine_one, form, poll_members
 from .intentions import HOST_CHANGE, WANTED_REPLICAS, store
@@ -40,7 +40,7 @@ async def examine(addresses: Sequence[Address], access: Access) -> list[Member]:
     if loopback and len(loopback) < len(members):
         faults.append(f"{loopback[0].address} is a loopback address, which the nodes of other hosts cannot reach")
     if faults:
-        raise Failure("; ".join(faults) + " (nothing was changed)")
+        raise Unchanged("; ".join(faults) + "")
     return members
 
 
@@ -58,9 +58,9 @@ async def refuse_without_login(members: Sequence[Member], access: Access) -> Non
     found = all_or_first_failure(await each(members, look))
     mute = [str(member.address) for member, is_mute in zip(members, found, strict=True) if is_mute]
     if mute:
-        raise Failure(
+        raise Unchanged(
             f"{', '.join(mute)}: requirepass is set and masterauth is not, so replicas could not sync; set masterauth "
-            "to the password on every node (nothing was changed)"
+            "to the password on every node"
         )
 
 
@@ -113,14 +113,14 @@ def design_for(members: Sequence[Member], replicas: int, witnesses: Sequence[Mem
     try:
         return plan(members, replicas, witnesses)
     except PlanError as error:
-        raise Failure(f"{error} (nothing was changed)") from None
+        raise Unchanged(f"{error}") from None
 
 
 async def examine_and_apply(design: ClusterPlan, access: Access, wait: float, progress: Progress) -> None:
     """Applies ``design`` if its nodes are still the same and still pass the checks."""
     fresh = await examine([member.address for member in design.members], access)
     if [member.id for member in fresh] != [member.id for member in design.members]:
-        raise Failure("the nodes have changed their ids since the plan was made (nothing was changed)")
+        raise Unchanged("the nodes have changed their ids since the plan was made")
     await apply(design, access, wait, progress)
 
 

@@ -6,13 +6,12 @@ that follow from it get no advice of their own. Other problems are one cause if 
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import islice
 from typing import Final
 
-from .findings import Cause, Finding
+from .findings import Advice, Cause, Finding
 from .host_causes import cut_off_nodes, host_causes
 from .remedies import remedy
 from .risks import KINDS
@@ -28,10 +27,10 @@ _LAYOUT: Final = KINDS - {"ineligible"} | {
     "uneven-primaries",
     "missing-replicas",
     "host-change",
+    "single-copy",
 }
 #: The findings that a cause lists. It counts further ones.
 _LISTED: Final = 3
-_BEFORE_COMMAND: Final = re.compile(r"(?<=:) (?=until shardkv-admin |shardkv-admin |redis-cli )")
 
 
 def diagnose(seen: Survey, findings: Sequence[Finding]) -> tuple[list[str], list[Finding]]:
@@ -49,10 +48,7 @@ def diagnose(seen: Survey, findings: Sequence[Finding]) -> tuple[list[str], list
 
 def _stale_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
     problems = [finding for finding in findings if finding.serious]
-    return [
-        Cause([f"{finding.text}."], _BEFORE_COMMAND.split(advice, maxsplit=1), problems)
-        for finding, advice in islice(stale_nodes(seen), 1)
-    ]
+    return [Cause([f"{finding.text}."], advice.lines, problems) for finding, advice in islice(stale_nodes(seen), 1)]
 
 
 def _labelled(label: str, lines: Sequence[str]) -> Iterator[str]:
@@ -95,7 +91,7 @@ def _trouble_of(primary: NodeReport) -> str:
 
 
 def _by_remedy(seen: Survey, problems: Sequence[Finding]) -> Iterator[Cause]:
-    groups: dict[str, list[Finding]] = {}
+    groups: dict[Advice, list[Finding]] = {}
     uncovered = next((finding for finding in problems if finding.kind == "uncovered"), None)
     for finding in problems:
         root = uncovered if uncovered and finding.kind == "disagreement" else finding
@@ -103,4 +99,4 @@ def _by_remedy(seen: Survey, problems: Sequence[Finding]) -> Iterator[Cause]:
     for advice, group in groups.items():
         more = [f"and {len(group) - _LISTED} more"] * (len(group) > _LISTED)
         lines = [*(finding.text for finding in group[:_LISTED]), *more]
-        yield Cause(lines, _BEFORE_COMMAND.split(advice, maxsplit=1), group)
+        yield Cause(lines, advice.lines, group)

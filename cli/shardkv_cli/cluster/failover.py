@@ -12,7 +12,7 @@ import trio
 from ..access import Access
 from ..address import Address, address_word
 from ..client import Closed, NoAnswer, connect
-from ..exits import Failure, run
+from ..exits import Failure, Resumable, Unchanged, run
 from ..render import errors_as_json, finish
 from ..waiting import POLL_SECONDS, until
 from .change_options import changing_options, confirmed, find, if_unfinished, look, print_lines
@@ -36,7 +36,7 @@ async def best_replica(seen: Survey, primary: NodeReport, access: Access) -> Nod
     """The reachable replica of a primary that can take over, with the most writes. Raises Failure if there is
     none."""
     if not (found := heirs_of(seen, primary)):
-        raise Failure(f"{primary.address} has no replica that can be reached (nothing was changed)")
+        raise Unchanged(f"{primary.address} has no replica that can be reached")
     return min(found, key=lambda node: failover_obstacle(seen, node, force=True) is not None)
 
 
@@ -45,7 +45,7 @@ async def require_electable(seen: Survey, replica: NodeReport, access: Access, *
     deadline = trio.current_time() + CATCH_UP_SECONDS
     while (obstacle := failover_obstacle(seen, replica, force=force)) is not None:
         if not obstacle.passing or trio.current_time() > deadline:
-            raise Failure(f"{replica.address} cannot take over: {obstacle.text} (nothing was changed)")
+            raise Unchanged(f"{replica.address} cannot take over: {obstacle.text}")
         await trio.sleep(POLL_SECONDS)
         seen = await survey(seen.asked, access)
         replica = find(seen, replica.line.id)
@@ -94,8 +94,8 @@ def spread_primaries(address: Address, access: Access, *, yes: bool, dry_run: bo
         try:
             run(partial(hand_over, replica.line.id, primary.line.id))
         except Failure as failure:
-            reason = failure.message.removesuffix(" (nothing was changed)")
-            raise Failure(f"{reason} ({done} of {len(pairs)} failovers are done: run the same command again)") from None
+            advice = f"{done} of {len(pairs)} failovers are done: run the same command again"
+            raise Resumable(f"{failure.after_changes} ({advice})") from None
     finish("failover", "done", as_json, f"Done: {len(pairs)} failover(s).", nodes=ids)
 
 

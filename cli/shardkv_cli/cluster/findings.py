@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Self
 
 
 @dataclass(frozen=True, slots=True)
@@ -14,6 +15,27 @@ class Finding:
     text: str
     nodes: tuple[str, ...] = ()
     serious: bool = True
+
+
+class Advice(str):
+    """A ``text``, and the ``command`` to which it leads, if there is one. As a string it has both in one line."""
+
+    text: str
+    command: str
+
+    def __new__(cls, text: str, command: str = "") -> Self:
+        advice = super().__new__(cls, f"{text}: {command}" if command else text)
+        advice.text, advice.command = text, command
+        return advice
+
+    def after(self, sentence: str) -> Advice:
+        """The same advice with a further sentence at its beginning."""
+        return Advice(f"{sentence} {self.text}", self.command)
+
+    @property
+    def lines(self) -> list[str]:
+        """The command has a line of its own, so that it can be pasted."""
+        return [f"{self.text}:", self.command] if self.command else [self.text]
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,7 +19,7 @@ import click
 
 from ..access import Access
 from ..address import Address, address_word
-from ..exits import Failure, run
+from ..exits import Failure, Unchanged, run
 from ..render import Progress, errors_as_json, finish
 from . import definitions
 from .change_options import changing_options, confirmed, primaries_of, print_lines
@@ -159,7 +159,7 @@ def _lines_of(todo: Sequence[Repair], lost: Sequence[NodeReport]) -> list[str]:
 async def _require_certainty(seen: Survey, access: Access, *, may_lose_keys: bool) -> None:
     """Raises Failure if a repair would have to guess which node's keys are the right ones."""
     for finding, advice in stale_nodes(seen):
-        raise Failure(f"{finding.text} (nothing was changed). {advice}")
+        raise Unchanged(finding.text, advice)
     if not may_lose_keys and (unassigned := [repair.slot for repair in repairs(seen) if repair.how == "assign"]):
         await require_no_other_keys(seen, unassigned, access)
 
@@ -215,7 +215,7 @@ def fix(
         if lost:  # The question may have been open for a long time.
             seen = run(lambda: survey(address, access))
             if [node.line.id for node in lost_primaries(seen)] != [node.line.id for node in lost]:
-                raise Failure("a node has returned or failed since the plan was made (nothing was changed)")
+                raise Unchanged("a node has returned or failed since the plan was made")
             seen = run(lambda: forget_shards(lost, seen, access))
         with Progress(quiet=as_json) as progress:
             run(lambda: _repair_slots(seen, access, progress))

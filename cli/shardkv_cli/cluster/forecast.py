@@ -12,7 +12,7 @@ from typing import Any
 from ..access import Access
 from ..address import Address
 from ..client import all_or_first_failure, connect, each
-from ..exits import Failure
+from ..exits import Unchanged
 from ..render import show_bytes
 from .migration.atomic import keys_by_slot
 from .migration.plan import Move
@@ -111,7 +111,7 @@ async def _read_usage(node: NodeReport, leaving: Sequence[int], access: Access) 
 def require_room(forecasts: Sequence[Forecast]) -> None:
     """Raise Failure if a node would exceed its ``maxmemory`` and could not evict enough."""
     if full := [str(forecast) for forecast in forecasts if not forecast.fits]:
-        raise Failure(
+        raise Unchanged(
             f"the keys do not fit: {'; '.join(full)}, and its maxmemory-policy cannot evict that much. Raise "
-            "maxmemory, or add a shard (nothing was changed)"
+            "maxmemory, or add a shard"
         )

@@ -15,6 +15,7 @@ from ..address import Address
 from ..client import Client, Closed, NoAnswer, Refused, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure
 from ..render import Progress
+from ..server_texts import Error, says
 from ..waiting import POLL_SECONDS, TimedOut, until
 from .plan import FEW_NODES, ClusterPlan, Member, Step
 from .preflight import NETWORK_ADVICE
@@ -73,7 +74,7 @@ async def _give_voters(design: ClusterPlan, access: Access, wait: float) -> None
         try:
             return await set_voters(places, [voter.id for voter in design.voters], access, force=design.forces_voters)
         except Refused as refused:
-            may_pass = "has not answered" in refused.reply.text and all(member.can_vote for member in design.members)
+            may_pass = says(refused.reply, Error.PEER_NOT_HEARD) and all(each.can_vote for each in design.members)
             if not may_pass or trio.current_time() > deadline:
                 raise
         await trio.sleep(POLL_SECONDS)

@@ -7,11 +7,14 @@ from collections.abc import Collection, Sequence
 from typing import Final
 
 from ..address import Address
+from ..server_texts import disk_error_in
 from ..shell_commands import admin_command, redis_cli_command, waiting_command
 from .findings import Cause, Finding
 from .intentions import HOST_CHANGE, WANTED_REPLICAS, Change, unfinished_change
 from .remedies import heirs_of, host_name, lost_nodes, needs_recovery, recovery_command
 from .risks import voters_of
+from .signs_of_life import has_lost_files, how_to_reach, may_run
+from .signs_of_life import suspects as suspects
 from .survey import NodeReport, Survey
 
 _REFUSALS: Final = frozenset({"not-ready", "durability", "refuses-writes"})
@@ -37,12 +40,15 @@ def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
 
     causes, silent = [], [node for node in lost_nodes(seen) if not node.has_disk_fault]
     faulty = [node for node in seen.nodes if node.has_disk_fault]
-    if lost := [node for node in silent if not node.refuses_tool and _is_missed(seen, node)]:
+    lost = [node for node in silent if _is_missed(seen, node) and not may_run(seen, node)]
+    hidden = [node for node in silent if node not in lost]
+    for sign in dict.fromkeys(node.sign_of_life for node in hidden):
+        nodes = [node for node in hidden if node.sign_of_life is sign]
+        lines = [f"this tool cannot ask {_named(seen, nodes)}, which may be running.", str(nodes[0].failure)]
+        # Nodes that refuse this tool often refuse their peers too.
+        causes.append(Cause(lines, [how_to_reach(nodes[0])], symptoms(_OUTAGE if sign else {"unreachable"})))
+    if lost:
         causes.append(Cause([_describe_loss(seen, lost)], _advice_for_loss(seen, lost), symptoms(_OUTAGE)))
-    if hidden := [node for node in silent if node not in lost]:
-        lines = [f"this tool cannot ask {_named(seen, hidden)}, which may be running.", str(hidden[0].failure)]
-        advice = ["check the network from here, and this user's password and permissions there. Then check again."]
-        causes.append(Cause(lines, advice, symptoms({"unreachable"})))
     # A node that cannot write its nodes.conf falls silent on the bus.
     if cut_off := [node for node in cut_off_nodes(seen) if all(node.host != other.host for other in faulty)]:
         ports = ", ".join(map(str, sorted({node.line.bus_port for node in cut_off})))
@@ -53,7 +59,7 @@ def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
         ]
         causes.append(Cause([text], advice, symptoms(_OUTAGE)))
     if faulty:
-        error = faulty[0].not_ready.partition(": ")[2].partition(". ")[0]
+        error = disk_error_in(faulty[0].not_ready)
         text = f"{_named(seen, faulty)} cannot write to disk: {error}."
         causes.append(Cause([text], _advice_for_disks(seen, faulty), symptoms(_OUTAGE)))
     if causes:
@@ -71,11 +77,6 @@ def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
     return []
 
 
-def suspects(observer: NodeReport, node: NodeReport) -> bool:
-    """Whether a running node has heard nothing from another for a node timeout."""
-    return any(line.id == node.line.id and {"fail", "fail?"} & set(line.flags) for line in observer.view or ())
-
-
 def cut_off_nodes(seen: Survey) -> list[NodeReport]:
     """The nodes that answer this tool, but not most voters."""
     voters = voters_of(seen)
@@ -84,11 +85,7 @@ def cut_off_nodes(seen: Survey) -> list[NodeReport]:
 
 
 def _is_missed(seen: Survey, node: NodeReport) -> bool:
-    return _has_lost_files(node) or not node.line.connected or any(suspects(other, node) for other in seen.nodes)
-
-
-def _has_lost_files(node: NodeReport) -> bool:
-    return node.former_address is not None or "noaddr" in node.line.flags
+    return has_lost_files(node) or not node.line.connected or any(suspects(other, node) for other in seen.nodes)
 
 
 def _place(node: NodeReport) -> Address:
@@ -116,7 +113,7 @@ def _are_several(seen: Survey, nodes: Sequence[NodeReport]) -> bool:
 
 
 def _describe_loss(seen: Survey, lost: Sequence[NodeReport]) -> str:
-    wiped, down = [node for node in lost if _has_lost_files(node)], [node for node in lost if not _has_lost_files(node)]
+    wiped, down = [node for node in lost if has_lost_files(node)], [node for node in lost if not has_lost_files(node)]
     parts = [f"{_named(seen, wiped)} came back without the old files"] if wiped else []
     if down:
         risk = ", and may have writes that the others lack" * _holds_up_shards(seen, lost)
@@ -129,8 +126,10 @@ def _holds_up_shards(seen: Survey, lost: Sequence[NodeReport]) -> bool:
 
 
 def _advice_for_loss(seen: Survey, lost: Sequence[NodeReport]) -> list[str]:
+    if len(lost) < len(lost_nodes(seen)):  # The others may have the best copies, or may still serve.
+        return ["start what is down, or repair the network. No node is given up until this tool can ask all that run."]
     effect, command = _way_without(seen, lost)
-    if not (down := [node for node in lost if not _has_lost_files(node)]):
+    if not (down := [node for node in lost if not has_lost_files(node)]):
         return [f"if those files are gone for good, {effect}:", command]
     them, they_are = ("them", "they are") if _are_several(seen, down) else ("it", "it is")
     return [
@@ -153,7 +152,7 @@ def _way_without(seen: Survey, lost: Sequence[NodeReport]) -> tuple[str, str]:
         return "this finishes the change of hosts", change.command(seen.asked)
     if not _are_whole_hosts(seen, first):
         return f"this removes {_named(seen, lost[:1])}", admin_command("remove-node", seen.asked, lost[0].line.id[:8])
-    if all(map(_has_lost_files, first)):
+    if all(map(has_lost_files, first)):
         return "this fills the new nodes from the other hosts", Change(
             sorted(map(_place, first)), first[0].host
         ).command(seen.asked)

@@ -22,13 +22,14 @@ from shardkv.persist.rdb.opcodes import VALKEY_PATH_HASH
 from ..access import Access, tls_context
 from ..address import USUAL_PORT, Address, Place, address_word, name_place, place_word
 from ..client import Client, connect
-from ..exits import Failure, run
+from ..exits import Failure, Unchanged, run
 from ..live.changes import shown
 from ..live.command import ImportOptions, import_live
 from ..live.servers import page_in
 from ..module_data import requests_of_server
 from ..numbers import FloatRange
 from ..render import Progress, errors_as_json, finish, show
+from ..server_texts import Error, says
 from .change_options import changing_options, confirmed, primaries_of
 from .key_count import KeyCount, time_of
 from .migration.by_key import MIGRATE_TIMEOUT_MS
@@ -191,9 +192,9 @@ def migrate_all(
             async with connect(server, outside) as client:
                 info = parse_info(await client.text("INFO"))
                 if info.get("cluster_enabled") == "1":
-                    raise Failure(f"{server} is itself part of a cluster (nothing was changed)")
+                    raise Unchanged(f"{server} is itself part of a cluster")
                 if any(name.startswith("db") and name[2:].isdigit() and name != "db0" for name in info):
-                    raise Failure(f"{server} has keys in databases other than 0 (nothing was changed)")
+                    raise Unchanged(f"{server} has keys in databases other than 0")
                 if _may_have_path_hashes(info):
                     await _refuse_path_hashes(client)
                 return keys_in(info)
@@ -228,10 +229,10 @@ async def _refuse_path_hashes(source: Client) -> None:
         async for keys in pages:
             for key, kind in zip(keys, await source.many([("TYPE", key) for key in keys]), strict=True):
                 if not isinstance(kind, bytes):
-                    raise Failure(f"{source.address} answered TYPE with: {kind} (nothing was changed)")
+                    raise Unchanged(f"{source.address} answered TYPE with: {kind}")
                 if kind not in known and isinstance(payload := await source.ask("DUMP", key), bytes):
                     if payload[0] == VALKEY_PATH_HASH:
-                        raise Failure(f"the key {shown((0, key))} is {PATH_HASH} (nothing was changed)")
+                        raise Unchanged(f"the key {shown((0, key))} is {PATH_HASH}")
                     known.add(kind)
 
 
@@ -291,7 +292,7 @@ async def _migrate(source: Client, target: Client, keys: list[bytes], options: l
     place = target.address
     await source.ask("MIGRATE", place.host, place.port, "", 0, MIGRATE_TIMEOUT_MS, *options, "KEYS", *keys)
     for reply in await target.many(list(map(bless_request, blessed))) if blessed else ():  # MIGRATE leaves that out.
-        if isinstance(reply, ReplyError) and reply.text != "ERR no such key":
+        if isinstance(reply, ReplyError) and not says(reply, Error.NO_KEY):
             raise Failure(f"{place} has taken blessed keys, but answered BLESS with: {reply.text}")
     count = KeyCount()
     for key, ttl in zip(keys, ttls, strict=True):

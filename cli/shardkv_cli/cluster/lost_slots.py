@@ -7,7 +7,7 @@ from itertools import chain
 
 from ..access import Access
 from ..client import all_or_first_failure, connect, each
-from ..exits import Failure
+from ..exits import Unchanged
 from ..shell_commands import admin_command
 from .change_options import primaries_of
 from .members import remove_from_cluster
@@ -15,6 +15,7 @@ from .migration.atomic import keys_by_slot
 from .migration.mover import Mover
 from .migration.plan import spread
 from .remedies import for_lost_node, has_lost_most_voters, heirs_of
+from .signs_of_life import require_silent
 from .survey import NodeReport, Survey, read_view, survey
 from .view import show_ranges, to_ranges
 
@@ -23,15 +24,16 @@ def lost_primaries(seen: Survey) -> list[NodeReport]:
     """The primaries with slots of whose shard no node answers. Raises Failure if they cannot be given up."""
     lost = [node for node in seen.nodes if node.line.slots and node.failure is not None and not heirs_of(seen, node)]
     ids = {node.line.id for node in lost}
+    require_silent(node for node in seen.nodes if ids & {node.line.id, node.line.primary})
     for node in seen.nodes:
         for line in node.view or ():
             if ids & {line.id, line.primary} and not {"fail", "fail?", "noaddr"}.intersection(line.flags):
-                raise Failure(
+                raise Unchanged(
                     f"{node.address} does not count {line.address} as failed, so its slots are not given up. If it has "
-                    "just failed, wait for one node timeout (nothing was changed)"
+                    "just failed, wait for one node timeout"
                 )
     if lost and has_lost_most_voters(seen):
-        raise Failure(f"most voters do not answer (nothing was changed). {for_lost_node(seen, lost[0])}")
+        raise Unchanged("most voters do not answer", for_lost_node(seen, lost[0]))
     return lost
 
 
@@ -48,9 +50,7 @@ def takers_among(primaries: Sequence[NodeReport]) -> list[NodeReport]:
     """The primaries that get empty slots. Raises Failure if there is none."""
     able = [node for node in primaries if not node.write_refusal]
     if not able:
-        raise Failure(
-            "no primary that accepts writes can take the slots: see check, or add a node (nothing was changed)"
-        )
+        raise Unchanged("no primary that accepts writes can take the slots: see check, or add a node")
     return [node for node in able if node.line.slots] or [node for node in able if not node.is_witness] or able
 
 
@@ -69,10 +69,11 @@ async def require_no_other_keys(seen: Survey, slots: Sequence[int], access: Acce
     for node in running:
         head = node.line.primary or node.line.id
         if hidden := filled[node.line.id] - (filled.get(head, set()) if head in heads else set()):
-            raise Failure(
+            raise Unchanged(
                 f"{node.address} has keys of the unassigned slots {show_ranges(to_ranges(hidden)):.100}, which no "
-                "primary of its shard has (nothing was changed). --give-up-lost-slots gives them up. To keep them, run "
-                f"this first: {admin_command('failover', node.address, '--takeover')}"
+                "primary of its shard has",
+                "--give-up-lost-slots gives them up. To keep them, run "
+                f"this first: {admin_command('failover', node.address, '--takeover')}",
             )
 
 

@@ -17,8 +17,9 @@ from shardkv.errors import ReplyError
 from ..access import Access
 from ..address import Address, address_word
 from ..client import Client, Refused, all_or_first_failure, connect, each, is_loading
-from ..exits import Failure, run
+from ..exits import Failure, Resumable, Unchanged, run
 from ..render import Progress, errors_as_json, finish, show
+from ..server_texts import Error, says
 from ..shell_commands import admin_command
 from ..waiting import POLL_SECONDS, until
 from .change_options import (
@@ -149,7 +150,7 @@ async def join_or_reset(
             await _withdraw(seen, member, access)
         except Failure:
             raise failure from None
-        raise Failure(f"{failure.message} (the node was reset, so you can run the same command again)") from None
+        raise Resumable(f"{failure.message} (the node was reset, so you can run the same command again)") from None
 
 
 async def _withdraw(seen: Survey, member: Member, access: Access) -> None:
@@ -209,7 +210,7 @@ async def wait_until_serving(address: Address, access: Access) -> None:
 def primary_for(member: Member, seen: Survey) -> NodeReport:
     """The primary that needs this node as a replica most."""
     if not (shards := seen.live_shards()):
-        raise Failure("no primary with slots answers; if one has failed, wait for its failover (nothing was changed)")
+        raise Unchanged("no primary with slots answers; if one has failed, wait for its failover")
     # The cluster may know the node's host by a name.
     hosts = {node.ip: node.host for node in seen.nodes} | {node.host: node.host for node in seen.nodes}
     place = Address(hosts.get(member.host, member.host), member.address.port)
@@ -361,7 +362,7 @@ async def forget_everywhere(seen: Survey, node_id: str, access: Access) -> None:
     async def forget(node: NodeReport) -> None:
         async with connect(node.address, access) as client:
             reply = await client.call("CLUSTER", "FORGET", node_id)
-        if isinstance(reply, ReplyError) and "Unknown node" not in reply.text:
+        if isinstance(reply, ReplyError) and not says(reply, Error.UNKNOWN_NODE):
             raise Failure(f"{node.address} answered CLUSTER FORGET with: {reply.text}")
 
     all_or_first_failure(await each(others, forget))
@@ -373,7 +374,7 @@ async def give_up_everywhere(seen: Survey, node_ids: Sequence[str], access: Acce
     async def refuses(node: NodeReport) -> bool:
         async with connect(node.address, access) as client:
             replies = await client.many([("CLUSTER", "GIVEUP", node_id) for node_id in node_ids])
-        return any(isinstance(reply, ReplyError) and "Unknown node" not in reply.text for reply in replies)
+        return any(isinstance(reply, ReplyError) and not says(reply, Error.UNKNOWN_NODE) for reply in replies)
 
     if any(all_or_first_failure(await each([node for node in seen.nodes if node.failure is None], refuses))):
         show(
@@ -416,11 +417,10 @@ def remove_node(
         try:
             moves = drain(leaving, others)
         except MoveError as error:
-            raise Failure(f"{error} (nothing was changed)") from None
+            raise Unchanged(f"{error}") from None
         if moves and leaving.failure is not None:
-            raise Failure(
-                f"{leaving.address} has slots and cannot be reached: {leaving.failure} (nothing was changed). "
-                f"{for_lost_node(seen, leaving)}"
+            raise Unchanged(
+                f"{leaving.address} has slots and cannot be reached: {leaving.failure}", for_lost_node(seen, leaving)
             )
         protect_copy(seen, leaving, allow_data_loss=allow_data_loss)
         forecasts = run(lambda: forecast_memory(moves, access))
@@ -486,9 +486,9 @@ def replicate(
         if not head.line.is_primary:
             raise not_a_primary(seen, head)
         if head is replica:
-            raise Failure(f"{head.address} is not another primary (nothing was changed)")
+            raise Unchanged(f"{head.address} is not another primary")
         if replica.line.slots:
-            raise Failure(f"{replica.address} serves slots: move them away first (nothing was changed)")
+            raise Unchanged(f"{replica.address} serves slots: move them away first")
         protect_copy(seen, replica, allow_data_loss=allow_data_loss)
         if dry_run:
             finish("replicate", "planned", as_json, f"Planned: {line}.")

@@ -7,7 +7,7 @@ from dataclasses import replace
 from ..access import Access
 from ..address import Address
 from ..client import connect, each
-from ..exits import Failure
+from ..exits import Failure, Unchanged
 from .migration.plan import slots_of
 from .survey import NodeReport, Survey, in_order, read_view
 from .view import SLOTS, NodeLine, show_ranges, to_ranges
@@ -44,5 +44,5 @@ async def survey_owners(address: Address, access: Access) -> Survey:
     if not problems and (uncovered := set(range(SLOTS)).difference(*map(slots_of, owners))):
         problems.append(f"slots {show_ranges(to_ranges(uncovered))} are not covered")
     if problems:
-        raise Failure(f"the cluster is not healthy: {'; '.join(problems)} (nothing was changed; see check and fix)")
+        raise Unchanged(f"the cluster is not healthy: {'; '.join(problems)}", hint="see check and fix")
     return Survey(address, tuple(in_order(owners)))

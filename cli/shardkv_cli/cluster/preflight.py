@@ -11,7 +11,7 @@ import trio
 from ..access import Access
 from ..address import Address
 from ..client import all_or_first_failure, connect, each, why
-from ..exits import Failure
+from ..exits import Unchanged
 from .plan import Member
 from .survey import read_options
 from .view import parse_info
@@ -82,7 +82,7 @@ async def require_compatible(members: Sequence[Member], access: Access, *, repli
 
     nodes = all_or_first_failure(await each(members, inspect))
     if reasons := "; ".join(obstacles(nodes, replicas=replicas)):
-        raise Failure(f"{reasons} (nothing was changed)")
+        raise Unchanged(f"{reasons}")
     return [
         f"Warning: the bus port {member.bus_port} of {member.address} cannot be reached from here: {node.bus_problem}."
         for member, node in zip(members, nodes, strict=True)

@@ -19,8 +19,9 @@ import click
 from ..access import Access, wait_option
 from ..address import Address, address_word
 from ..client import Refused
-from ..exits import Failure, run
-from ..render import errors_as_json, finish
+from ..exits import Failure, Resumable, Unchanged, run
+from ..render import errors_as_json, finish, show
+from ..server_texts import Error, says
 from ..waiting import PATIENCE, TimedOut, until
 from .change_options import (
     UNSAFE,
@@ -30,7 +31,7 @@ from .change_options import (
     primaries_of,
     print_lines,
 )
-from .check import examine
+from .check import examine, single_copies
 from .diagnosis import diagnose, is_serving
 from .failover import promote_replica
 from .lost_slots import assign
@@ -64,12 +65,11 @@ class Recovery:
         """Take all steps, and return the cluster once every shard answers reads."""
         seen = await self.look()
         if _losses(seen) != _losses(planned):
-            raise Failure("a node has returned or failed since the plan was made (nothing was changed)")
+            raise Unchanged("a node has returned or failed since the plan was made")
         try:
             return await self._take_steps(seen)
         except Failure as failure:
-            reason = failure.message.removesuffix(" (nothing was changed)")
-            raise Failure(f"{reason} (the recovery has begun: check says how to go on)") from None
+            raise Resumable(f"{failure.after_changes} (the recovery has begun: check says how to go on)") from None
 
     async def _take_steps(self, seen: Survey) -> Survey:
         await give_up_everywhere(seen, sorted(_losses(seen)), self._access)
@@ -77,7 +77,7 @@ class Recovery:
             try:
                 await promote_replica(heir, self._access, "TAKEOVER")
             except Refused as refused:
-                if "to a replica" not in refused.reply.text:  # Otherwise it has just been elected.
+                if not says(refused.reply, Error.NOT_A_REPLICA):  # Otherwise it has just been elected.
                     raise
             seen = await self.look()
         if any(node.votes for node in lost_nodes(seen)) or 0 < sum(node.votes for node in seen.nodes) < FEWEST_VOTERS:
@@ -107,7 +107,7 @@ class Recovery:
         try:
             await until("the nodes are ready", is_clear, self._wait)
         except TimedOut:
-            raise Failure(f"after {self._wait:g} s, {reason} (nothing was changed)") from None
+            raise Unchanged(f"after {self._wait:g} s, {reason}") from None
         return seen
 
 
@@ -172,10 +172,7 @@ def recover(
         seen = run(recovery.look)
         shards = plan_shards(seen)
         if not give_up_lost_slots and (empty := [shard for shard in shards if shard.best is None]):
-            raise Failure(
-                f"{len(empty)} shard(s) have no copy left: --give-up-lost-slots gives up all their keys "
-                "(nothing was changed)"
-            )
+            raise Unchanged(f"{len(empty)} shard(s) have no copy left: --give-up-lost-slots gives up all their keys")
         if not as_json or not (yes or dry_run):
             warning = (
                 f"{len(lost_nodes(seen))} node(s) of {' and '.join(hosts)} are forgotten. They must be stopped, and "
@@ -187,5 +184,6 @@ def recover(
             return
         confirmed("Continue?", yes=yes)
         after = run(lambda: recovery.carry_out(seen))
-    lines, _ = diagnose(after, examine(after))
+    lines, warnings = diagnose(after, [*examine(after), *single_copies(after)])
+    show(*(f"Warning: {finding.text}" for finding in warnings), err=True)
     finish("recover", "done", as_json, "\n".join(["Done: every shard answers reads.", *lines]), **_document(seen))

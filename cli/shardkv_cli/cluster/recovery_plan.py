@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
-from ..exits import Failure
+from ..exits import Unchanged
 from .copies import is_ahead
-from .host_causes import suspects
 from .remedies import heirs_of, host_name, lost_nodes
 from .risks import voters_of
+from .signs_of_life import require_silent, suspects
 from .survey import NodeReport, Survey
 from .view import show_ranges
 
@@ -58,15 +58,14 @@ def _tells_last_write(node: NodeReport) -> bool:
 def require_named(seen: Survey, hosts: Collection[str]) -> None:
     """Raises Failure unless these are the hosts of the nodes that do not answer."""
     lost = lost_nodes(seen)
-    if running := next((node for node in lost if node.refuses_tool), None):
-        raise Failure(f"a node that runs is not given up: {running.failure} (nothing was changed)")
+    require_silent(lost)
     if not lost:
-        raise Failure("all nodes of the cluster answer, so no host is given up (nothing was changed)")
+        raise Unchanged("all nodes of the cluster answer, so no host is given up")
     silent = set(map(host_name, lost))
     if others := ", ".join(sorted(silent.difference(hosts))):
-        raise Failure(f"nodes of {others} do not answer: start them, or name them with --give-up (nothing was changed)")
+        raise Unchanged(f"nodes of {others} do not answer: start them, or name them with --give-up")
     if healthy := ", ".join(sorted({node.host for node in seen.nodes}.intersection(hosts) - silent)):
-        raise Failure(f"all nodes of {healthy} answer, so they are not given up (nothing was changed)")
+        raise Unchanged(f"all nodes of {healthy} answer, so they are not given up")
 
 
 def obstacles(seen: Survey) -> Iterator[str]:

@@ -6,19 +6,23 @@ A remedy ends with the command to run. Words in capitals, such as NEW_HOST:PORT,
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
+from itertools import combinations
 from typing import Final
 
 from ..address import Address
 from ..shell_commands import admin_command, redis_cli_command, waiting_command
 from .copies import best_first
-from .findings import Finding
+from .findings import Advice, Finding
+from .migration.plan import slots_of
 from .plan import Member
+from .signs_of_life import how_to_reach, may_run
 from .stale_nodes import stale_nodes
 from .survey import NodeReport, Survey
 from .view import SLOTS
 
 
-def remedy(finding: Finding, seen: Survey) -> str:
+def remedy(finding: Finding, seen: Survey) -> Advice:
     """What to do about a problem."""
     if stale := dict(stale_nodes(seen)):
         return stale.get(finding) or next(iter(stale.values()))
@@ -46,7 +50,7 @@ def host_name(node: NodeReport) -> str:
 
 
 def lost_nodes(seen: Survey) -> list[NodeReport]:
-    """The members that do not answer."""
+    """The members that do not answer this tool. Some of them may run: see ``signs_of_life.py``."""
     return [node for node in seen.nodes if node.failure is not None and "handshake" not in node.line.flags]
 
 
@@ -66,48 +70,55 @@ def recovery_command(seen: Survey) -> str:
     return admin_command("recover", seen.asked, *options, *["--give-up-lost-slots"] * has_lost_shard)
 
 
-def for_lost_node(seen: Survey, node: NodeReport) -> str:
+def for_lost_node(seen: Survey, node: NodeReport) -> Advice:
     """What to do about a node that does not answer, or that its peers count as failed."""
     if node.has_disk_fault:
         return _for_refusal(seen, node)
     if node.failure is None or "handshake" in node.line.flags:
-        return f"The other nodes must reach the bus port {node.line.bus_port} of {node.address}. {_wait(seen)}"
+        return _wait(seen, f"The other nodes must reach the bus port {node.line.bus_port} of {node.address}.")
+    if running := [each for each in (node, *lost_nodes(seen)) if may_run(seen, each)]:
+        step = _for_refusal(seen, running[0]) if running[0].has_disk_fault else Advice(how_to_reach(running[0]))
+        return step.after(f"No node is given up while {running[0].address} shows signs of life:")
     start = f"Start {node.address} again. If it is lost for good"
     if node.former_address or not node.address.host:
         start = f"A new node has the address of node {node.line.id[:8]}. If the old one's files are lost for good"
     if node.line.slots and not heirs_of(seen, node):
         command = admin_command("fix", seen.asked, "--give-up-lost-slots")
-        return (
-            f"{start}, as are its replicas, give up their keys: "
-            f"{recovery_command(seen) if needs_recovery(seen) else command}"
-        )
+        text = f"{start}, as are its replicas, give up their keys"
+        return Advice(text, recovery_command(seen) if needs_recovery(seen) else command)
     if needs_recovery(seen):
-        return f"{start}, give up the writes that only the lost nodes have: {recovery_command(seen)}"
-    return f"{start}, remove it: {admin_command('remove-node', seen.asked, node.line.id[:8])}"
+        return Advice(f"{start}, give up the writes that only the lost nodes have", recovery_command(seen))
+    return Advice(f"{start}, remove it", admin_command("remove-node", seen.asked, node.line.id[:8]))
 
 
-def _wait(seen: Survey) -> str:
-    return f"To wait for that: {waiting_command(seen.asked)}"
+def _wait(seen: Survey, sentence: str) -> Advice:
+    return Advice(f"{sentence} To wait for that", waiting_command(seen.asked))
 
 
-def _fix(seen: Survey, node: NodeReport) -> str:
-    return f"Repair the slots and definitions: {admin_command('fix', seen.asked)}"
+def _fix(seen: Survey, node: NodeReport) -> Advice:
+    return Advice("Repair the slots and definitions", admin_command("fix", seen.asked))
 
 
-def _for_uncovered_slots(seen: Survey, node: NodeReport) -> str:
+def _for_uncovered_slots(seen: Survey, node: NodeReport) -> Advice:
     """The peers of a node that has dropped slots may still count them as its own, so ``fix`` has to ask that node."""
+    if len(seen.nodes) == 1 and not (node.line.slots or node.keys):  # With all slots, it would be a second cluster.
+        return Advice(
+            f"{seen.asked} is empty, and belongs to no cluster. For a new cluster, use create-cluster. If its host was "
+            "reinstalled, ask a node of another host",
+            admin_command("check", "OTHER_HOST:PORT"),
+        )
     dropped = (each.address for each in seen.nodes if each.own and each.own.slot_count < each.line.slot_count)
-    return f"Assign the slots: {admin_command('fix', next(dropped, seen.asked))}"
+    return Advice("Assign the slots", admin_command("fix", next(dropped, seen.asked)))
 
 
-def _for_outage(seen: Survey, node: NodeReport) -> str:
+def _for_outage(seen: Survey, node: NodeReport) -> Advice:
     """The remedy for a problem that follows from another one."""
     if sum((each.own or each.line).slot_count for each in seen.nodes) < SLOTS:
         return _for_uncovered_slots(seen, node)
     return _for_disagreement(seen, node)
 
 
-def _for_disagreement(seen: Survey, node: NodeReport) -> str:
+def _for_disagreement(seen: Survey, node: NodeReport) -> Advice:
     if lost := [each for each in seen.nodes if each.failure is not None]:  # a new node never hears of a failed one
         return for_lost_node(seen, min(lost, key=lambda each: not each.line.slots))
     members = {each.line.id for each in seen.nodes}
@@ -115,18 +126,29 @@ def _for_disagreement(seen: Survey, node: NodeReport) -> str:
         known = {line.id: line for line in each.view or () if line.joined}
         for other in seen.nodes:
             if other.line.id not in known:
-                place = Address(other.ip or other.address.host, other.address.port)
-                meeting = Member(other.line.id, place, other.line.bus_port).meeting
-                command = redis_cli_command(each.address, *meeting)
-                return f"Introduce {each.address} to the nodes that it does not know: {command}"
+                return _for_strangers(seen, each, other)
         for line in known.values():
             if line.id not in members and not line.connected:
                 command = admin_command("remove-node", each.address, line.id[:8])
-                return f"Remove node {line.id[:8]} from all nodes: {command}"
-    return f"The nodes settle this themselves if they can reach each other's bus ports. {_wait(seen)}"
+                return Advice(f"Remove node {line.id[:8]} from all nodes", command)
+    return _wait(seen, "The nodes settle this themselves if they can reach each other's bus ports.")
 
 
-def _for_unlinked_replica(seen: Survey, node: NodeReport) -> str:
+def _for_strangers(seen: Survey, node: NodeReport, unknown: NodeReport) -> Advice:
+    """Once the nodes have met, each slot has one owner, and the keys that another one has in it are deleted."""
+    owners = [(each, set(slots_of(replace(each, line=each.own)))) for each in seen.nodes if each.own and each.keys]
+    for (one, slots), (other, claimed) in combinations(owners, 2):
+        if not slots.isdisjoint(claimed):
+            return Advice(
+                f"The cluster is split: {one.address} and {other.address} serve the same slots, and each may have "
+                "writes that the other lacks. Do not let them meet. Stop the nodes of one side, and keep their "
+                "directories for the keys that you need. Then check the other side."
+            )
+    command = redis_cli_command(node.address, *Member(unknown.line.id, unknown.address, unknown.line.bus_port).meeting)
+    return Advice(f"Introduce {node.address} to the nodes that it does not know", command)
+
+
+def _for_unlinked_replica(seen: Survey, node: NodeReport) -> Advice:
     primary = seen.primary_of(node)
     if node.has_disk_fault or node.phase == "loading":
         return _for_refusal(seen, node)
@@ -136,50 +158,53 @@ def _for_unlinked_replica(seen: Survey, node: NodeReport) -> str:
         return for_lost_node(seen, primary)
     if primary.is_unconfirmed or primary.phase == "loading":
         return _for_refusal(seen, primary)
-    return (
+    return Advice(
         f"If {node.address} stays without a link, correct the password, TLS option or firewall that its log points to, "
-        f"or remove it: {admin_command('remove-node', seen.asked, node.address)}"
+        "or remove it",
+        admin_command("remove-node", seen.asked, node.address),
     )
 
 
-def _for_slots_in_doubt(seen: Survey, node: NodeReport) -> str:
+def _for_slots_in_doubt(seen: Survey, node: NodeReport) -> Advice:
     targets = {target for _, target in node.doubts}
     for target in seen.nodes:
         if target.line.id in targets:
-            return f"Removing the new owner's shard loses any writes that it has taken. {for_lost_node(seen, target)}"
+            return for_lost_node(seen, target).after(
+                "Removing the new owner's shard loses any writes that it has taken."
+            )
     return _for_outage(seen, node)
 
 
-def _for_transaction(seen: Survey, node: NodeReport) -> str:
+def _for_transaction(seen: Survey, node: NodeReport) -> Advice:
     if any(each.failure is not None and each.line.slots for each in seen.nodes):
         return _for_outage(seen, node)
     first = seen.nodes[0]  # any node passes the command on
     place = Address(first.address.host, first.endpoint_port or first.address.port)
-    return f"If a script holds the keys, end it: {redis_cli_command(place, 'SCRIPT', 'KILL')}"
+    return Advice("If a script holds the keys, end it", redis_cli_command(place, "SCRIPT", "KILL"))
 
 
-def _for_refusal(seen: Survey, node: NodeReport) -> str:
+def _for_refusal(seen: Survey, node: NodeReport) -> Advice:
     if node.phase in ("loading", "stopping"):
-        return f"Let {node.address} finish {node.phase}, and start it if it ends. {_wait(seen)}"
+        return _wait(seen, f"Let {node.address} finish {node.phase}, and start it if it ends.")
     if node.has_disk_fault:
         save = redis_cli_command(node.address, "BGSAVE")
-        return f"Make room on the disk of {node.address}, or repair it. Then save: {save}"
+        return Advice(f"Make room on the disk of {node.address}, or repair it. Then save", save)
     if node.is_unconfirmed:
         return _for_outage(seen, node)
     has_majority = 2 * sum(each.failure is None for each in seen.nodes) > len(seen.nodes)
     if node.lacks_replicas and (has_majority or node.voters_record_sets):
-        return (
-            f"Bring the replicas of {node.address} back, or lower min-replicas-to-write, or add a replica: "
-            + admin_command("add-node", "NEW_HOST:PORT", seen.asked, "--replica-of", node.address)
+        return Advice(
+            f"Bring the replicas of {node.address} back, or lower min-replicas-to-write, or add a replica",
+            admin_command("add-node", "NEW_HOST:PORT", seen.asked, "--replica-of", node.address),
         )
     if node.is_full:
         command = admin_command("config", seen.asked, "set", "maxmemory", "BYTES")
-        return f"Delete keys, add a host, or raise the limit: {command}"
+        return Advice("Delete keys, add a host, or raise the limit", command)
     return _for_outage(seen, node)
 
 
 #: For each kind of problem, the remedy from the cluster and a node that the problem is about.
-REMEDIES: Final[dict[str, Callable[[Survey, NodeReport], str]]] = {
+REMEDIES: Final[dict[str, Callable[[Survey, NodeReport], Advice]]] = {
     "uncovered": _for_uncovered_slots,
     "open-slot": _fix,
     "in-doubt": _for_slots_in_doubt,
@@ -194,18 +219,18 @@ REMEDIES: Final[dict[str, Callable[[Survey, NodeReport], str]]] = {
     "not-ready": _for_refusal,
     "durability": _for_refusal,
     "refuses-writes": _for_refusal,
-    "copying": lambda seen, node: f"The replicas catch up by themselves. {_wait(seen)}",
-    "data": lambda seen, node: f"Give the replica a full sync: {admin_command('resync', node.address)}",
-    "not-compared": lambda seen, node: (
-        "Upgrade nodes before 0.6.0, and compare again as a user who may run SYNC: "
-        f"{admin_command('check', seen.asked, '--data')} --timeout 60"
+    "copying": lambda seen, node: _wait(seen, "The replicas catch up by themselves."),
+    "data": lambda seen, node: Advice("Give the replica a full sync", admin_command("resync", node.address)),
+    "not-compared": lambda seen, node: Advice(
+        "Upgrade nodes before 0.6.0, and compare again as a user who may run SYNC",
+        f"{admin_command('check', seen.asked, '--data')} --timeout 60",
     ),
-    "certificate": lambda seen, node: (
-        f"Give {node.address} a good certificate, also in its configuration file: "
-        + redis_cli_command(node.address, "CONFIG", "SET", "tls-cert-file", "CERT_FILE", "tls-key-file", "KEY_FILE")
+    "certificate": lambda seen, node: Advice(
+        f"Give {node.address} a good certificate, also in its configuration file",
+        redis_cli_command(node.address, "CONFIG", "SET", "tls-cert-file", "CERT_FILE", "tls-key-file", "KEY_FILE"),
     ),
-    "endpoint": lambda seen, node: (
-        f"Give {node.address} an endpoint port, also in its configuration file: "
-        + redis_cli_command(node.address, "CONFIG", "SET", "endpoint-port", "FREE_PORT")
+    "endpoint": lambda seen, node: Advice(
+        f"Give {node.address} an endpoint port, also in its configuration file",
+        redis_cli_command(node.address, "CONFIG", "SET", "endpoint-port", "FREE_PORT"),
     ),
 }

@@ -10,7 +10,7 @@ import click
 from ..access import Access
 from ..address import Address, address_word
 from ..client import Client, connect
-from ..exits import Failure, run
+from ..exits import Failure, Unchanged, run
 from ..numbers import FloatRange
 from ..render import Progress, emit, errors_as_json
 from .change_options import changing_options, confirmed, find, look, not_a_primary, primaries_of, print_lines
@@ -26,7 +26,7 @@ def planned(make: Callable[[], tuple[Move, ...]]) -> tuple[Move, ...]:
     try:
         return make()
     except MoveError as error:
-        raise Failure(f"{error} (nothing was changed)") from None
+        raise Unchanged(f"{error}") from None
 
 
 def lines_of(moves: Sequence[Move], forecasts: Sequence[Forecast] = ()) -> list[str]:
@@ -165,7 +165,7 @@ def weights_of(
         except ValueError:
             weight = -1.0
         if not equals or not 0 <= weight < float("inf") or node.line.id not in weights:
-            raise Failure(f"{word!r} is not NODE=WEIGHT with a primary and a non-negative number (nothing was changed)")
+            raise Unchanged(f"{word!r} is not NODE=WEIGHT with a primary and a non-negative number")
         weights[node.line.id] = weight
     return weights
 

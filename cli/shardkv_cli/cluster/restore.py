@@ -24,7 +24,7 @@ from shardkv.values.timed import TimedCollection
 from ..access import Access
 from ..address import Address, address_word
 from ..client import Client, connect, each
-from ..exits import Failure, run
+from ..exits import Failure, Unchanged, run
 from ..files.backup_manifest import saved_slots
 from ..files.check_backup import Verified, verify
 from ..files.point_in_time import restore_folders, unix_seconds
@@ -32,6 +32,7 @@ from ..files.snapshot_contents import Contents, keys_of, read_contents
 from ..module_data import requests_for
 from ..render import Progress, errors_as_json, finish, show
 from ..restoring import restore_request
+from ..server_texts import Error, says
 from .change_options import changing_options, confirmed, if_unfinished, primaries_of
 from .key_count import KeyCount
 from .migration.plan import slots_of
@@ -197,8 +198,8 @@ def _restorable(folder: Path, *, partial: bool, as_json: bool) -> Verified:
     """Verify a folder and describe it. Raises Failure if it must not be restored."""
     backup = verify(folder)
     if backup.problems and not (partial and backup.intact):
-        advice = "; --partial restores the intact snapshots" if backup.intact else ""
-        raise Failure(f"the backup is not intact: {'; '.join(backup.problems)} (nothing was changed{advice})")
+        hint = "--partial restores the intact snapshots" if backup.intact else ""
+        raise Unchanged(f"the backup is not intact: {'; '.join(backup.problems)}", hint=hint)
     backup.report(as_json=as_json)
     show(*(f"Warning: {problem}." for problem in backup.problems), err=True)
     return backup
@@ -211,9 +212,9 @@ async def refuse_too_many_databases(seen: Survey, highest: int, access: Access) 
     for node in primaries_of(seen):
         async with connect(node.address, access) as client:
             if isinstance(await client.call("SELECT", highest), ReplyError):
-                raise Failure(
+                raise Unchanged(
                     f"the backup has keys in database {highest}, and {node.address} has no such database; start the "
-                    f"nodes with --cluster-databases {highest + 1} (nothing was changed)"
+                    f"nodes with --cluster-databases {highest + 1}"
                 )
 
 
@@ -227,7 +228,7 @@ async def load_functions(seen: Survey, libraries: Sequence[bytes], replace: bool
                 reply = await client.call("FUNCTION", "LOAD", *(["REPLACE"] if replace else []), code)
                 if not isinstance(reply, ReplyError):
                     new.add(code)
-                elif not (reply.text.startswith("ERR Library") and reply.text.endswith("already exists")):
+                elif not says(reply, Error.LIBRARY_EXISTS):
                     raise Failure(f"{node.address} rejected the functions: {reply.text} (no key was restored)")
         return new
 

@@ -7,7 +7,7 @@ import click
 from ..access import Access
 from ..address import Address, address_word
 from ..client import connect
-from ..exits import Failure, run
+from ..exits import Unchanged, run
 from ..render import errors_as_json, finish
 from .change_options import changing_options, confirmed, data_loss_option, find, look, protect_copy, protect_copy_now
 
@@ -32,7 +32,7 @@ def resync(
         seen = run(lambda: look(address, access, sound=False))
         replica = find(seen, str(address))
         if replica.line.is_primary:
-            raise Failure(f"{replica.address} is a primary: name a replica (nothing was changed)")
+            raise Unchanged(f"{replica.address} is a primary: name a replica")
         protect_copy(seen, replica, allow_data_loss=allow_data_loss)
         line = f"{replica.address} replaces its data with those of its primary"
         if dry_run:

@@ -15,7 +15,7 @@ from shardkv.errors import ReplyError
 from ..access import Access
 from ..address import HIGHEST_PORT, Address
 from ..client import Client, all_or_first_failure, connect, each
-from ..exits import Failure
+from ..exits import Unchanged
 from .configuration import EQUAL_OPTIONS, Configuration, configuration_of, foreign, values_by_node
 
 SINGLE_ENDPOINT: Final = {"cluster-proxy": "yes", "cluster-proxy-cross-slot": "yes", "cluster-databases": "16"}
@@ -62,19 +62,15 @@ async def match_options(new: Client, member: Client, told: Mapping[Address, Conf
     """Give a node that joins the options that should be equal and on which all members agree. Returns remarks. Raises
     Failure."""
     if await _port_of(member) != b"0" and await _port_of(new) == b"0":
-        raise Failure(
-            f"the cluster has endpoint ports, and {new.address} has none: start it with --endpoint-port "
-            "(nothing was changed)"
-        )
+        raise Unchanged(f"the cluster has endpoint ports, and {new.address} has none: start it with --endpoint-port")
     agreed = {name: set(values.values()) for name, values in values_by_node(told).items() if name in EQUAL_OPTIONS}
     wanted, own = (
         {name: min(values) for name, values in agreed.items() if len(values) == 1},
         await configuration_of(new),
     )
     if names := ", ".join(foreign(own, told)):
-        raise Failure(
-            f"{new.address} has settings of another cluster: {names}. Run CLUSTER RESET on it, and restart it "
-            "(nothing was changed)"
+        raise Unchanged(
+            f"{new.address} has settings of another cluster: {names}. Run CLUSTER RESET on it, and restart it"
         )
     missing = {name: value for name, value in wanted.items() if own.options.get(name, value) != value}
     if int(missing.get("cluster-databases", "0")) < int(own.options.get("cluster-databases", "0")):

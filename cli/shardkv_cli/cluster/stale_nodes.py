@@ -9,11 +9,11 @@ from collections.abc import Iterator
 
 from ..shell_commands import admin_command
 from .copies import best_first
-from .findings import Finding
+from .findings import Advice, Finding
 from .survey import NodeReport, Survey
 
 
-def stale_nodes(seen: Survey) -> Iterator[tuple[Finding, str]]:
+def stale_nodes(seen: Survey) -> Iterator[tuple[Finding, Advice]]:
     """Yield each problem with its remedy, the most urgent first."""
     if given_up := tuple(str(node.address) for node in seen.nodes if _is_given_up(seen, node)):
         text = f"the cluster has given up {', '.join(given_up)}, and has continued without their data"
@@ -32,7 +32,7 @@ def stale_nodes(seen: Survey) -> Iterator[tuple[Finding, str]]:
         elif node.is_replaced and not node.line.slots and (shards := seen.live_shards()):
             command = admin_command("replicate", seen.asked, node.address, min(shards, key=len)[0].address)
             text = f"{node.address} was replaced as a primary, and its successor has left the shard"
-            yield Finding("replaced", text, place), f"Its keys are out of date. Make it a replica: {command}"
+            yield Finding("replaced", text, place), Advice("Its keys are out of date. Make it a replica", command)
 
 
 def _is_given_up(seen: Survey, node: NodeReport) -> bool:
@@ -40,24 +40,26 @@ def _is_given_up(seen: Survey, node: NodeReport) -> bool:
     return node.failure is None and any(node.line.id in other.given_up for other in seen.nodes)
 
 
-def _for_given_up(seen: Survey) -> str:
+def _for_given_up(seen: Survey) -> Advice:
     members = (node.address for node in seen.nodes if node.failure is None and not _is_given_up(seen, node))
-    return (
+    return Advice(
         "Stop those nodes, and move their directories away. With empty ones they can join as new nodes. Then ask a "
-        f"node that remains: {admin_command('check', next(members, 'REMAINING_HOST:PORT'))}"
+        "node that remains",
+        admin_command("check", next(members, "REMAINING_HOST:PORT")),
     )
 
 
-def _for_rolled_back(heir: NodeReport) -> str:
-    return (
+def _for_rolled_back(heir: NodeReport) -> Advice:
+    return Advice(
         "Unless a replica takes over within a few node timeouts, start all nodes that are down, and check again. Then "
-        "continue from the best replica, which loses the writes that it lacks: "
-        + admin_command("failover", heir.address, "--takeover")
+        "continue from the best replica, which loses the writes that it lacks",
+        admin_command("failover", heir.address, "--takeover"),
     )
 
 
-def _for_refused_sync(node: NodeReport) -> str:
-    return (
+def _for_refused_sync(node: NodeReport) -> Advice:
+    return Advice(
         "Each of the two may have writes that the other lacks. To continue from the replica, use failover --takeover. "
-        f"To continue from the primary, and lose the replica's writes: {admin_command('resync', node.address)}"
+        "To continue from the primary, and lose the replica's writes",
+        admin_command("resync", node.address),
     )

@@ -5,20 +5,44 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
+from enum import Enum, auto
 
 from shardkv.cluster.failover.position import Position
+from shardkv.cluster.phases import ReasonCode
 from shardkv.errors import ReplyError
 
 from ..access import Access
 from ..address import Address
-from ..client import Client, NoAnswer, Refused, Unreachable, connect, each
+from ..client import Client, ExpiredCertificate, NoAnswer, NoHandshake, Refused, TlsFailure, Unreachable, connect, each
 from ..exits import Failure
+from ..server_texts import disk_fault_of, reason_in
 from .view import NodeLine, keys_in, parse_info, parse_nodes
 
 _EXPIRY = re.compile(r"^tls_(\w+)_cert_expires_in_seconds:(-?[1-9]\d*)", re.MULTILINE)  # Valkey has 0 for none
 _FOLLOWER = re.compile(r"^slave\d+:ip=([^,]+),port=([1-9]\d*),state=online", re.MULTILINE)
-_DISK_FAULT = "it cannot write to its disk"
 _FORMER = re.compile(r"(\w+)=([^,]+):(\d+)")
+
+
+class SignOfLife(Enum):
+    """What shows that a node runs, although it could not be asked."""
+
+    ERROR_REPLY = auto()  #: for example to a wrong password
+    EXPIRED_CERTIFICATE = auto()
+    TLS_FAILURE = auto()
+    CONNECTION = auto()  #: its port accepts connections, and then closes them or stays silent
+
+
+def _sign_of_life(failure: Failure) -> SignOfLife | None:
+    match failure:
+        case Refused():
+            return SignOfLife.ERROR_REPLY
+        case ExpiredCertificate():
+            return SignOfLife.EXPIRED_CERTIFICATE
+        case TlsFailure():
+            return SignOfLife.TLS_FAILURE
+        case Unreachable() if not isinstance(failure, NoHandshake):
+            return None
+    return SignOfLife.CONNECTION
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +88,7 @@ class NodeReport:
     good_replicas: int | None = None  #: those that count for ``min_replicas``
     is_full: bool = False  #: it is above its ``maxmemory``, and has no key that it may evict
     doubts: tuple[tuple[str, str], ...] = ()  #: ranges of slots that it has offered, each with its silent target's id
-    refuses_tool: bool = False  #: its ``failure`` is an error reply, so it runs
+    refuses_tool: bool = False  #: its ``failure`` is an error reply
     save_failed: bool = False  #: its last snapshot has failed
     followers: tuple[Address, ...] = ()  #: whatever replicates from it, whether or not that is a member
     # Versions before 0.9.0 report none of the following.
@@ -79,6 +103,10 @@ class NodeReport:
     refuses_full_sync: bool = False
     is_replaced: bool = False  #: it is a primary that knows of its successor, but cannot follow it
     replaced_data: tuple[str, ...] = ()  #: the folders in its ``dir`` with its files from before a full sync
+    # For all versions:
+    sign_of_life: SignOfLife | None = None  #: if it has a ``failure``
+    not_ready_code: ReasonCode = ReasonCode.NONE
+    not_ready_nodes: tuple[str, ...] = ()  #: the ids that its reason is about
     ip: str = ""  #: the IP address at which it has answered, also if ``address`` has a host name
 
     @property
@@ -94,12 +122,12 @@ class NodeReport:
     def is_unconfirmed(self) -> bool:
         """Whether it is a primary that another node may have replaced. Waiting for replicas does not count."""
         is_waiting = self.phase in ("comparing", "awaiting-lease", "awaiting-leadership", "given-up")
-        return is_waiting and "min-replicas-to-write" not in self.not_ready
+        return is_waiting and self.not_ready_code is not ReasonCode.TOO_FEW_REPLICAS
 
     @property
     def has_disk_fault(self) -> bool:
         """Whether it answers writes with MISCONF."""
-        return self.not_ready.startswith(_DISK_FAULT)
+        return self.not_ready_code is ReasonCode.DISK_FAULT
 
     @property
     def write_refusal(self) -> str:
@@ -109,6 +137,11 @@ class NodeReport:
         if self.has_disk_fault:
             return self.not_ready
         return "it has reached its maxmemory, and cannot evict keys" if self.is_full else ""
+
+    @property
+    def is_silent(self) -> bool:
+        """Whether this tool has got no sign of life from it. Only such a node may be called lost."""
+        return self.failure is not None and self.sign_of_life is None
 
     @property
     def is_live(self) -> bool:
@@ -176,7 +209,7 @@ class _StuckOnDisk(Failure):
     """A node holds its replies until it can write its files."""
 
     def __init__(self, address: Address, error: ReplyError) -> None:
-        self.reason = f"{_DISK_FAULT}: {error.text.removeprefix('MISCONF ')}"
+        self.reason = disk_fault_of(error)
         super().__init__(f"{address} does not answer, because {self.reason}")
 
 
@@ -222,6 +255,7 @@ async def survey(address: Address, access: Access) -> Survey:
                 facts = parse_info(text)
                 for node, host, port in _FORMER.findall(facts.get("shardkv_former_addresses", "")):
                     former[node] = Address(host, int(port))
+                reason = reason_in(facts)
                 good = int(facts["min_slaves_good_slaves"]) if "min_slaves_good_slaves" in facts else None
                 return NodeReport(
                     line,
@@ -247,7 +281,9 @@ async def survey(address: Address, access: Access) -> Survey:
                     outside_set=facts.get("durability_in_sync") == "0",
                     standby=facts.get("durability_standby") == "1",
                     phase=facts.get("shardkv_phase", ""),
-                    not_ready=facts.get("shardkv_not_ready", ""),
+                    not_ready=reason,
+                    not_ready_code=reason.code,
+                    not_ready_nodes=reason.nodes,
                     zone=facts.get("availability_zone", ""),
                     min_replicas=0 if good is None else await _min_replicas(client, good),
                     good_replicas=good,
@@ -268,9 +304,15 @@ async def survey(address: Address, access: Access) -> Survey:
                     replaced_data=_listed(facts, "shardkv_replaced_data"),
                 )
         except _StuckOnDisk as stuck:
-            return NodeReport(line, place, failure=stuck.message, refuses_tool=True, not_ready=stuck.reason)
+            report = NodeReport(
+                line, place, failure=stuck.message, refuses_tool=True, sign_of_life=SignOfLife.ERROR_REPLY
+            )
+            return replace(report, not_ready=stuck.reason, not_ready_code=stuck.reason.code)
         except Failure as failure:
-            return NodeReport(line, place, failure=failure.message, refuses_tool=isinstance(failure, Refused))
+            sign = _sign_of_life(failure)
+            return NodeReport(
+                line, place, failure=failure.message, refuses_tool=sign is SignOfLife.ERROR_REPLY, sign_of_life=sign
+            )
 
     reports = [report for report in await each(lines, ask) if isinstance(report, NodeReport)]
     # Drop flags that depend on which node was queried, to keep the output stable.

@@ -20,7 +20,7 @@ from shardkv.values.corruption import Malformed
 
 from ..cluster.change_options import confirmed, print_lines
 from ..cluster.view import show_ranges
-from ..exits import Failure
+from ..exits import Failure, Unchanged
 from ..platforms import is_open
 from ..render import finish, show
 from .aof_files import Report, cut, examine, files_of
@@ -95,9 +95,9 @@ def _cuts_in(file: Path, reports: Sequence[Report], seconds: int) -> list[Cut]:
         if report.damage is not None and not (report.last and report.damage.torn):
             raise Failure(report.line())
     if doubtful is not None:
-        raise Failure(
+        raise Unchanged(
             f"{doubtful.path} has commands that were written without aof-timestamp-enabled yes, and may have run after "
-            f"{shown_time(seconds)} (nothing was changed)"
+            f"{shown_time(seconds)}"
         )
     return cuts
 
@@ -128,7 +128,7 @@ def refuse_running(file: Path) -> None:
             except BlockingIOError:
                 in_use = True
     if in_use or any(map(is_open, files_of(file)[-1:])):
-        raise Failure(f"{file} is in use: stop its node first (nothing was changed)")
+        raise Unchanged(f"{file} is in use: stop its node first")
 
 
 def _is_of_replica(manifest: Path) -> bool:
@@ -165,9 +165,9 @@ def restore_folders(
         except BeforeTheLog as refusal:
             if not _is_of_replica(manifest):
                 raise
-            raise Failure(
+            raise Unchanged(
                 f"{refusal.message}. It is a replica's: move {manifest.parent} and the replica's snapshot out of the "
-                "folder, and it will copy its primary (nothing was changed)"
+                "folder, and it will copy its primary"
             ) from None
         cuts += its_cuts
         slots = _moved_slots(reports, its_cuts)
@@ -180,7 +180,7 @@ def restore_folders(
             "their keys"
         )
         if not partial:
-            raise Failure(f"{loss}: choose a later time, or accept that with --partial (nothing was changed)")
+            raise Unchanged(f"{loss}: choose a later time, or accept that with --partial")
         show(f"Warning: {loss}.", err=True)
     print_lines(as_json, *(f"  {one.line()}" for one in cuts))
     if dry_run:

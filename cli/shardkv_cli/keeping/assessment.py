@@ -28,7 +28,7 @@ class Silence:
 
     def lost(self, seen: Survey, now: float) -> frozenset[str]:
         """The ids of nodes that are marked as failed and have been silent for longer than the limit."""
-        silent = {node.line.id for node in seen.nodes if node.failure is not None}
+        silent = {node.line.id for node in seen.nodes if node.is_silent}
         self._since = {node: self._since.get(node, now) for node in silent}
         return frozenset(
             node.line.id

@@ -9,14 +9,13 @@ import trio
 from ..access import Access
 from ..address import Address
 from ..client import Client, connect
-from ..cluster.copies import why_irreplaceable
+from ..cluster.copies import has_all_writes, why_irreplaceable
 from ..cluster.failover import promote_replica
 from ..cluster.forming import examine_one
 from ..cluster.members import attach, forget_everywhere, join, remove_from_cluster, reset
 from ..cluster.migration.mover import Mover
 from ..cluster.migration.plan import Move
 from ..cluster.survey import Survey, read_view
-from ..cluster.view import SLOTS
 from ..cluster.voters import change_voters
 from ..exits import Failure
 from ..render import Progress
@@ -78,7 +77,7 @@ async def admit(place: Address, seen: Survey, access: Access) -> None:
     async with connect(place, access) as client:
         view = await read_view(client)
         if {line.id for line in view if not line.myself} & {node.line.id for node in seen.nodes}:
-            if sum(node.line.slot_count for node in seen.nodes if node.failure is None) < SLOTS:
+            if not has_all_writes(seen):
                 raise Failure(f"{place} has old data and the cluster is not healthy, so the node is not reset")
             await until(f"{place} no longer claims slots", lambda: _has_no_slots(client), GOSSIP_SECONDS)
             await reset(client, "HARD")

@@ -30,7 +30,7 @@ from ..cluster.preflight import require_compatible
 from ..cluster.remedies import for_lost_node, heirs_of
 from ..cluster.survey import NodeReport, Survey, read_view, survey
 from ..cluster.voters import knows_voters
-from ..exits import Failure
+from ..exits import Failure, Resumable, Unchanged
 from ..render import show
 from ..shell_commands import admin_command
 from ..waiting import TimedOut, until
@@ -100,7 +100,7 @@ class HostChange:
         try:
             seen = await self._stable()
         except Failure as failure:
-            raise Failure(f"{failure.message} (nothing was changed)") from None
+            raise Unchanged(failure.after_changes) from None
         self._failed = self._lost(seen)
         self._members = {node.line.id for node in seen.nodes}
         before = self._model(seen)
@@ -116,12 +116,12 @@ class HostChange:
         try:
             goal = goal_for(model, replicas, grows=grows, shrinks=shrinks)
         except PlanError as error:
-            raise Failure(f"{error} (nothing was changed)") from None
+            raise Unchanged(f"{error}") from None
         reports = list(nodes.values())
         rules = rules_for(moves_slots=grows or shrinks, can_vote=await self._can_vote(reports))
         steps, _ = plan(model, goal, rules)
         if len(steps) == LONGEST_PLAN:
-            raise Failure(f"the plan has more than {LONGEST_PLAN} steps (nothing was changed)")
+            raise Unchanged(f"the plan has more than {LONGEST_PLAN} steps")
         after = reduce(lambda state, step: step.after(state), steps, model)
         require_as_safe(before, after, goal, reports)
         memory = await require_fit(model, steps, nodes, self._access, {node.address: settings for node in strangers})
@@ -138,9 +138,7 @@ class HostChange:
                 other = await survey(note.contact, self._access)
                 seen = other if _lists(other, note.contact_id) else seen
         if not any(node.line.slots for node in seen.nodes):
-            raise Failure(
-                f"{self._contact} belongs to no cluster with slots: name one of its nodes (nothing was changed)"
-            )
+            raise Unchanged(f"{self._contact} belongs to no cluster with slots: name one of its nodes")
         return seen, note if note is not None and _lists(seen, note.contact_id) else None
 
     async def _sort_new_nodes(self, places: Sequence[Address], seen: Survey) -> tuple[set[str], list[NewNode]]:
@@ -173,9 +171,7 @@ class HostChange:
         self._leaving = {node.line.id for node in seen.nodes if node.host in names} - joined
         if not self._leaving and not may_be_done:
             listed = ", ".join(sorted(hosts - {""}))
-            raise Failure(
-                f"{self._old_host!r} is none of the cluster's hosts, which are {listed} (nothing was changed)"
-            )
+            raise Unchanged(f"{self._old_host!r} is none of the cluster's hosts, which are {listed}")
 
     async def _examine(
         self, strangers: Sequence[NewNode], contact: NodeReport, settings: Mapping[str, str]
@@ -215,7 +211,7 @@ class HostChange:
 
     def _lost(self, seen: Survey) -> set[str]:
         """The ids of the nodes that no step waits for: failed ones, and leaving ones that have been reset."""
-        failed = {node.line.id for node in seen.nodes if node.failure and {"fail", "noaddr"} & set(node.line.flags)}
+        failed = {node.line.id for node in seen.nodes if node.is_silent and {"fail", "noaddr"} & set(node.line.flags)}
         alone = {node.line.id for node in seen.nodes if node.view is not None and len(node.view) == 1}
         return (failed if self._failed is None else failed & (self._failed | self._leaving)) | (alone & self._leaving)
 
@@ -252,6 +248,8 @@ class HostChange:
         """What the next step has to wait for, if anything. Raises Failure if waiting cannot help."""
         lost = self._lost(seen)
         for node in seen.nodes:
+            if node.sign_of_life and "fail" in node.line.flags:
+                return f"a node that runs is not given up until it is stopped: {node.failure}"
             if node.line.slots and node.line.id in lost:
                 if not heirs_of(seen, node):
                     raise Failure(f"no copy of the shard of {node.address} answers. {for_lost_node(seen, node)}")
@@ -339,7 +337,7 @@ class HostChange:
             primaries = [node for node in seen.nodes if node.line.slots]
             require_as_safe(planned.before or planned.after, planned.after, planned.goal, primaries)
             return
-        raise Failure(f"the plan no longer holds, because {reason} (for a new plan, run the same command again)")
+        raise Resumable(f"the plan no longer holds, because {reason} (for a new plan, run the same command again)")
 
     async def _admit(self, place: Address, planned: HostPlan) -> None:
         for _ in range(_ATTEMPTS - 1):

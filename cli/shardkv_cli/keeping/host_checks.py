@@ -15,7 +15,7 @@ from ..cluster.migration.mover import require_writable
 from ..cluster.migration.plan import Move
 from ..cluster.placement import Placed, flaws
 from ..cluster.survey import NodeReport
-from ..exits import Failure
+from ..exits import Unchanged
 from .election import keepers_in
 from .model import Attach, ClusterModel, Forget, HandOver, Join, MoveSlots, SetVoters, Step
 from .planner import Goal
@@ -40,9 +40,7 @@ async def require_access(nodes: Sequence[NodeReport], steps: Sequence[Step], acc
                 await client.require(*words)
             clients = await client.call("CLIENT", "LIST")
         if isinstance(clients, bytes) and keepers_in(clients.decode(errors="replace")):
-            raise Failure(
-                "a keeper maintains this cluster, and would undo the steps: stop it first (nothing was changed)"
-            )
+            raise Unchanged("a keeper maintains this cluster, and would undo the steps: stop it first")
 
     all_or_first_failure(await each([node for node in nodes if node.failure is None], ask))
 
@@ -51,7 +49,7 @@ def require_others_up(model: ClusterModel) -> None:
     """A running host does not leave while nodes of others are down, because the plan would give up those too."""
     down = [str(member.address) for member in model.members if member.gone and not member.leaving]
     if down and any(member.leaving and not member.gone for member in model.members):
-        raise Failure(f"first start, replace or remove the failed nodes: {', '.join(down)} (nothing was changed)")
+        raise Unchanged(f"first start, replace or remove the failed nodes: {', '.join(down)}")
 
 
 def require_as_safe(before: ClusterModel, after: ClusterModel, wants: Goal, nodes: Sequence[NodeReport]) -> None:
@@ -65,22 +63,21 @@ def require_as_safe(before: ClusterModel, after: ClusterModel, wants: Goal, node
     )
     lacking = sum(shard.missing for shard in new) - sum(shard.missing for shard in old)
     if lacking > 0 or any(member.leaving for member in after.members):
-        raise Failure(
+        raise Unchanged(
             f"the nodes that stay are too few for {wants.shards} shard(s) with {wants.replicas} replica(s): start as "
-            "many nodes on the new host as the old one has (nothing was changed)"
+            "many nodes on the new host as the old one has"
         )
     if any(shard.host for shard in new) and not any(shard.host or shard.missing for shard in old):
-        raise Failure("two copies of a shard would share a host: name nodes of another host (nothing was changed)")
+        raise Unchanged("two copies of a shard would share a host: name nodes of another host")
     if wants.replicas < (needed := max(node.min_replicas for node in nodes)):
-        raise Failure(
+        raise Unchanged(
             f"shards with {wants.replicas} replica(s) refuse writes, because min-replicas-to-write is {needed}: give a "
-            "higher --replicas (nothing was changed)"
+            "higher --replicas"
         )
     needs_most_nodes = any(node.quorum for node in nodes) and not any(node.voters_record_sets for node in nodes)
     if needs_most_nodes and (host := _vital_host(after.members)) and not _vital_host(before.members):
-        raise Failure(
-            f"{host} would have at least half of all nodes, so with durability quorum its loss would stop the cluster "
-            "(nothing was changed)"
+        raise Unchanged(
+            f"{host} would have at least half of all nodes, so with durability quorum its loss would stop the cluster"
         )
 
 

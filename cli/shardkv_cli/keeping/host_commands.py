@@ -15,7 +15,7 @@ from ..cluster.change_options import changing_options, confirmed, if_unfinished,
 from ..cluster.check import examine
 from ..cluster.placement import flaws
 from ..cluster.remedies import lost_nodes
-from ..exits import Failure, run
+from ..exits import Failure, Unchanged, run
 from ..render import errors_as_json, finish, show
 from .assessment import model_of
 from .host_change import HostChange, HostPlan
@@ -104,14 +104,12 @@ def _run(verb: str, change: HostChange, replicas: int | None, *, yes: bool, dry_
         confirmed("Continue?", yes=yes or not planned.steps)
         # The question may have been open for a long time.
         if planned.steps and not yes and _texts(run(lambda: change.prepare(replicas))) != _texts(planned):
-            raise Failure(
-                "the cluster has changed since the plan was made: run the command again (nothing was changed)"
-            )
+            raise Unchanged("the cluster has changed since the plan was made: run the command again")
         with if_unfinished("to finish, run the same command again"):
             try:
                 seen = run(lambda: change.carry_out(planned, report))
-            except Failure as failure:  # earlier steps may have changed something
-                raise Failure(failure.message.removesuffix(" (nothing was changed)")) from None
+            except Unchanged as refusal:  # earlier steps may have changed something
+                raise Failure(refusal.after_changes) from None
     warnings = [finding.text for finding in examine(seen)]
     show(*(f"Warning: {text}" for text in warnings), err=True)
     observed = replace(planned, steps=taken, after=model_of(seen, [node.line.id for node in lost_nodes(seen)]))

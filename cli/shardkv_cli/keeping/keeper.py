@@ -166,7 +166,7 @@ class Keeper:
         """The full plan, assuming that the ``coming`` nodes exist, failed nodes stay down and nothing else changes.
         Raises Failure."""
         seen = await self.look()
-        lost = {node.line.id for node in seen.nodes if node.failure is not None and "fail" in node.line.flags}
+        lost = {node.line.id for node in seen.nodes if node.is_silent and "fail" in node.line.flags}
         model = model_of(seen, lost, set(coming) - {node.address for node in seen.nodes})
         if model.is_sound:
             model = replace(model, costs=await self._costs(seen))

@@ -11,7 +11,7 @@ from ..access import Access
 from ..address import Address
 from ..client import connect
 from ..cluster.view import parse_info
-from ..exits import Failure
+from ..exits import Failure, Unchanged
 from .position import Position, read_position, usual_path
 from .servers import Servers, keys_by_database, reach
 from .source import Source, examine
@@ -55,7 +55,7 @@ async def plan_import(
     target = await reach(to, access)
     there = await _contents(target, access, max(seen.keys, default=0))
     if there.runs & seen.runs:
-        raise Failure(f"{source} and {to} are the same server (nothing was changed)")
+        raise Unchanged(f"{source} and {to} are the same server")
     earlier = read_position(path, to, target.members)
     if earlier is not None and _fits(earlier, seen):
         return ImportPlan(seen, target, earlier, there.keys, continues=True)
@@ -108,9 +108,9 @@ async def _contents(target: Servers, access: Access, highest: int) -> _Contents:
             found.keys += sum(keys_by_database(text).values())
             found.functions = found.functions or bool(await client.ask("FUNCTION", "LIST"))
             if highest and isinstance(await client.call("SELECT", highest), ReplyError):
-                raise Failure(
+                raise Unchanged(
                     f"the source has keys in database {highest}, and {place} has no such database; start shardkv "
-                    f"nodes with --cluster-databases {highest + 1} (nothing was changed)"
+                    f"nodes with --cluster-databases {highest + 1}"
                 )
     return found
 

@@ -20,7 +20,7 @@ from ..cluster.migration.plan import slots_of
 from ..cluster.owners import members_of, survey_owners
 from ..cluster.survey import NodeReport, Survey
 from ..cluster.view import key_counts, parse_info
-from ..exits import Failure
+from ..exits import Failure, Unchanged
 from .changes import Name, Step
 
 #: Errors that a retry or another node can resolve.
@@ -253,7 +253,7 @@ async def reach(address: Address, access: Access) -> Servers:
     if target.clustered:
         target.learn(await survey_owners(address, access))
     elif facts.get("role") == "slave":
-        raise Failure(f"{address} is a replica: import into its primary (nothing was changed)")
+        raise Unchanged(f"{address} is a replica: import into its primary")
     return target
 
 

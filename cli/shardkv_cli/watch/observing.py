@@ -19,6 +19,7 @@ from ..cluster.migration.atomic import ENDED, Job, jobs_in
 from ..cluster.survey import read_view
 from ..cluster.view import NodeLine, parse_info, parse_nodes
 from ..exits import Failure
+from ..server_texts import Error, says
 
 T = TypeVar("T")
 
@@ -118,7 +119,7 @@ class Observer:
         try:
             state = parse_info(await client.text("CLUSTER", "INFO")).get("cluster_state", "")
         except Refused as refused:
-            if "cluster support disabled" not in refused.reply.text:
+            if not says(refused.reply, Error.NO_CLUSTER):
                 raise
             self._lines = {client.address: None}
             return ""

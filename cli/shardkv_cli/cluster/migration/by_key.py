@@ -15,6 +15,7 @@ from ...access import Access
 from ...address import Address
 from ...client import Client
 from ...exits import Failure
+from ...server_texts import Error, says
 
 BATCH = 100
 #: The timeout of one MIGRATE, in milliseconds.
@@ -24,7 +25,7 @@ MIGRATE_TIMEOUT_MS = 60_000
 async def open_slot(client: Client, slot: int, way: str, other: str) -> None:
     """Set a slot to IMPORTING from, or to MIGRATING to, the node with the id ``other``. Raises Failure."""
     reply = await client.call("CLUSTER", "SETSLOT", slot, way, other)
-    if isinstance(reply, ReplyError) and "already the owner" not in reply.text:
+    if isinstance(reply, ReplyError) and not says(reply, Error.OWNS_SLOT):
         raise Failure(f"{client.address} answered CLUSTER SETSLOT with: {reply.text}")
 
 
@@ -49,7 +50,7 @@ async def migrate_keys(
             "MIGRATE", target.host, target.port, "", database, MIGRATE_TIMEOUT_MS, *options, "KEYS", *names
         )
         if isinstance(reply, ReplyError):
-            if replace or "BUSYKEY" not in reply.text:
+            if replace or not says(reply, Error.TARGET_HAS_KEY):
                 raise Failure(f"{source.address} answered MIGRATE with: {reply.text}")
             await source.ask("ASKING")
             await source.ask("DEL", *names)
@@ -60,5 +61,5 @@ async def announce_owner(slot: int, owner: str, first: Sequence[Client], others:
     """Tell primaries the id of a slot's owner. Raises Failure if one of the ``first`` refuses."""
     for client in [*first, *(client for client in others if client not in first)]:
         reply = await client.call("CLUSTER", "SETSLOT", slot, "NODE", owner)
-        if isinstance(reply, ReplyError) and client in first and "only with masters" not in reply.text:
+        if isinstance(reply, ReplyError) and client in first and not says(reply, Error.NOT_A_PRIMARY):
             raise Failure(f"{client.address} answered CLUSTER SETSLOT with: {reply.text}")

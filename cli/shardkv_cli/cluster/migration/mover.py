@@ -13,7 +13,7 @@ import trio
 
 from ...access import Access
 from ...client import Client, Closed, connect, is_loading
-from ...exits import Failure
+from ...exits import Failure, Resumable, Unchanged
 from ...render import Progress
 from ...shell_commands import admin_command
 from ...waiting import until
@@ -28,7 +28,7 @@ AGREE_SECONDS = 20.0
 T = TypeVar("T")
 
 
-class Unfinished(Failure):
+class Unfinished(Resumable):
     """A plan has failed after ``done`` slots. ``open_slot`` was being moved key by key."""
 
     def __init__(self, reason: str, done: int, total: int, open_slot: int | None = None) -> None:
@@ -48,10 +48,7 @@ def require_writable(moves: Sequence[Move]) -> None:
         if target.write_refusal:
             add = admin_command("add-node", "NEW_HOST:PORT", target.address, "--replica-of", target.address)
             advice = f". Wait until its replicas have synced, or run {add}" if target.lacks_replicas else ""
-            raise Failure(
-                f"{target.address} would refuse writes to its new slots: {target.write_refusal}{advice} "
-                "(nothing was changed)"
-            )
+            raise Unchanged(f"{target.address} would refuse writes to its new slots: {target.write_refusal}{advice}")
 
 
 class Mover:
