@@ -11,21 +11,22 @@ migration was bringing or had taken away, so the layout lists the slots that cou
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import asdict, replace
 from pathlib import Path
-from typing import IO, Final
+from typing import Final
 
 import click
 import trio
-from shardkv_node.platforms import sync
 
 from ..access import Access
 from ..address import Address, address_word
 from ..client import connect
 from ..exits import Failure, run
-from ..files.backup_manifest import LAYOUT, Summary, name_of
+from ..files.backup_folder import DraftFiles, finish_replacing, locked, require_as_much
+from ..files.backup_manifest import LAYOUT, NEW_LAYOUT, Summary, lacking_slots, name_of, read_manifest
+from ..files.backup_manifest import former_files as former_files
 from ..files.backup_manifest import saved_slots as saved_slots
 from ..files.check_backup import snapshots_in
 from ..files.snapshot_contents import read_contents, size_and_checksum
@@ -49,24 +50,8 @@ def file_of(node: NodeReport) -> str:
     return name_of(node.address.host, node.address.port, node.line.id)
 
 
-class Draft:
-    """Temporary files that are renamed into place together."""
-
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        self._names: list[str] = []
-
-    @contextmanager
-    def opened(self, name: str) -> Iterator[IO[bytes]]:
-        """A file to write in the block, fsynced afterwards. Raises OSError."""
-        self._names.append(name)
-        with self._part(name).open("wb") as target:
-            yield target
-            target.flush()
-            sync(target.fileno())
-
-    def _part(self, name: str) -> Path:
-        return self.folder / f"{name}.part"
+class Draft(DraftFiles):
+    """The files of a backup that is being made."""
 
     def summary(self, node: NodeReport) -> Summary:
         """Read a primary's snapshot back. Raises Failure if it could not be restored."""
@@ -76,18 +61,6 @@ class Draft:
             return Summary(*size_and_checksum(path), read_contents(path, slots).keys)
         except Failure as failure:
             raise Failure(f"{failure.message} (no backup was made)") from None
-
-    def settle(self, names: Sequence[str], former: Sequence[str]) -> None:
-        """Rename these files into place and delete the rest of an earlier backup. Raises OSError."""
-        for name in names:
-            self._part(name).replace(self.folder / name)
-        for name in set(former) - set(names):
-            (self.folder / name).unlink(missing_ok=True)
-
-    def discard(self) -> None:
-        """Delete the remaining temporary files."""
-        for name in self._names:
-            self._part(name).unlink(missing_ok=True)
 
 
 @contextmanager
@@ -108,29 +81,17 @@ def drafted(folder: Path) -> Iterator[Draft]:
     try:
         with disk_errors(folder):
             folder.mkdir(parents=True, exist_ok=True)
-            yield draft
+            with locked(folder):
+                finish_replacing(folder)
+                try:
+                    yield draft
+                finally:
+                    with suppress(OSError):  # a failing disk may fail this too
+                        draft.discard()
     finally:
-        with suppress(OSError):  # a failing disk may fail this too
-            draft.discard()
+        with suppress(OSError):
             if new:
                 folder.rmdir()  # succeeds only if it is empty
-
-
-def former_files(folder: Path) -> list[str]:
-    """The snapshots of the folder's existing backup, from its layout file. Raises Failure if that file is not a
-    backup's."""
-    try:
-        nodes: list[dict[str, object]] = json.loads((folder / LAYOUT).read_bytes())
-        if not isinstance(nodes, list):
-            raise TypeError
-        names = [name_of(node["host"], node["port"], node["name"]) for node in nodes]
-    except FileNotFoundError:
-        return []
-    except OSError as error:
-        raise Failure(f"{folder / LAYOUT}: {error.strerror}") from error
-    except (ValueError, TypeError, KeyError):
-        raise Failure(f"{folder / LAYOUT} does not belong to a backup; choose another folder") from None
-    return [name for name in names if "/" not in name and (folder / name).exists()]
 
 
 @click.command("backup")
@@ -141,28 +102,55 @@ def backup(address: Address, folder: Path, yes: bool, dry_run: bool, access: Acc
     """Save a snapshot of every primary of the cluster of HOST:PORT to FOLDER.
 
     Includes all databases and functions; load it with restore. An earlier backup in FOLDER is replaced once the new one
-    is complete. Primaries whose slots change meanwhile are saved again; if that does not end, the command fails.
+    is complete, unless it has more slots or is of another cluster. Primaries whose slots change meanwhile are saved
+    again; if that does not end, the command fails.
     """
     with errors_as_json(as_json, command="backup", result="failed"):
         seen = run(lambda: look(address, access, sound=False))
         names = [file_of(node) for node in heads_of(seen)]
         former = former_files(folder)
+        shards = run(lambda: _shard_ids(seen, access))
+        _require_as_much(folder, seen, shards)
         if dry_run:
             finish("backup", "planned", as_json, "Would write:\n  " + "\n  ".join(names), files=names)
             return
-        if former or any((folder / name).exists() for name in names):
+        if former or any((folder / name).exists() for name in (*names, NEW_LAYOUT)):
             confirmed(f"There is a backup in {folder} already: replace it?", yes=yes)
         with drafted(folder) as draft:
             seen, sizes = run(lambda: fetch(address, draft, access, quiet=as_json))
+            _require_as_much(folder, seen, shards)  # The cluster or the folder may have changed meanwhile.
             names, total = list(sizes), sum(sizes.values())
-            summaries = {node.line.id: {"snapshot": asdict(draft.summary(node))} for node in heads_of(seen)}
-            manifest = [node | summaries.get(str(node["name"]), {}) for node in layout(seen)]
+            more = {
+                node.line.id: {"snapshot": asdict(draft.summary(node)), "shard": shards.get(node.line.id)}
+                for node in heads_of(seen)
+            }
+            manifest = [node | more.get(str(node["name"]), {}) for node in layout(seen)]
             with draft.opened(LAYOUT) as target:
                 target.write(json.dumps(manifest, indent=2).encode() + b"\n")
-            draft.settle([*names, LAYOUT], former)
+            draft.settle()
+            warnings = list(filter(None, [lacking_slots(read_manifest(folder) or ())]))
     if others := [name for name in snapshots_in(folder) if name not in names]:
-        show(f"Warning: restore refuses {folder} while it also has {', '.join(others)}.", err=True)
-    finish("backup", "done", as_json, f"{len(names)} snapshot(s), {total} bytes, in {folder}.", files=names)
+        warnings.append(f"restore refuses {folder} while it also has {', '.join(others)}")
+    show(*(f"Warning: {warning}." for warning in warnings), err=True)
+    line = f"{len(names)} snapshot(s), {total} bytes, in {folder}."
+    finish("backup", "done", as_json, line, files=names, warnings=warnings)
+
+
+async def _shard_ids(seen: Survey, access: Access) -> dict[str, str]:
+    """The id of each primary's shard, if it tells one. That id stays when all nodes of the shard are replaced."""
+    ids = {}
+    for node in heads_of(seen):
+        async with connect(node.address, access) as client:
+            if isinstance(reply := await client.call("CLUSTER", "MYSHARDID"), bytes):
+                ids[node.line.id] = reply.decode(errors="replace")
+    return ids
+
+
+def _require_as_much(folder: Path, seen: Survey, shards: Mapping[str, str]) -> None:
+    # The nodes may still disagree about a slot that moves. In the end it is saved if any of them knows an owner.
+    ranges = {ends for node in seen.nodes for line in node.view or () for ends in line.slots}
+    slots = {slot for first, last in ranges for slot in range(first, last + 1)}
+    require_as_much(folder, slots, [*(node.line.id for node in seen.nodes), *shards.values()])
 
 
 def heads_of(seen: Survey) -> list[NodeReport]:

@@ -22,7 +22,7 @@ from shardkv.persist.rdb.opcodes import VALKEY_PATH_HASH
 from ..access import Access, tls_context
 from ..address import USUAL_PORT, Address, Place, address_word, name_place, place_word
 from ..client import Client, connect
-from ..exits import Failure, Unchanged, run
+from ..exits import Failure, Unchanged, Unverified, run
 from ..live.changes import shown
 from ..live.command import ImportOptions, import_live
 from ..live.servers import page_in
@@ -31,7 +31,7 @@ from ..numbers import FloatRange
 from ..render import Progress, errors_as_json, finish, show
 from ..server_texts import Error, says
 from .change_options import changing_options, confirmed, primaries_of
-from .key_count import KeyCount, time_of
+from .key_count import KeyCount, KeysMissing, evicted_keys, time_of
 from .migration.by_key import MIGRATE_TIMEOUT_MS
 from .migration.plan import slots_of
 from .owners import survey_owners
@@ -96,8 +96,8 @@ def resolve_roles(command: Callable[..., R]) -> Callable[..., R]:
 @click.option(
     "--replace",
     is_flag=True,
-    help="Overwrite existing keys. With a URL, also delete those that the source lacks, if the import has copied them "
-    "or began with an empty target.",
+    help="Overwrite existing keys, and what clients have changed in them. With a URL, also delete those that the "
+    "source lacks, if the import has copied them or began with an empty target.",
 )
 @click.option(
     "--to",
@@ -261,26 +261,36 @@ async def bring(
     options = [*(["COPY"] if copy else []), *(["REPLACE"] if replace else [])]
     if access.password is not None:
         options += ["AUTH2", access.user, access.password] if access.user else ["AUTH", access.password]
-    brought = 0
+    brought, missing = 0, None
     async with AsyncExitStack() as stack:
         client = await stack.enter_async_context(connect(source, outside))
         progress = stack.enter_context(Progress(quiet=quiet))
         places = {node.address for node in owners.values()}
         targets = {place: await stack.enter_async_context(connect(place, access)) for place in places}
-        evicted = {target: await _evicted_keys(target) for target in targets.values()}
+        evicted = {target: await evicted_keys(target) for target in targets.values()}
         async for keys in await stack.enter_async_context(aclosing(_scan(client))):
             groups: dict[Address, list[bytes]] = defaultdict(list)
             for key in keys:
                 groups[owners[key_slot(key)].address].append(key)
             for place, group in groups.items():
-                await _migrate(client, targets[place], group, options)
+                try:
+                    await _migrate(client, targets[place], group, options)
+                except KeysMissing as error:  # The check for eviction follows.
+                    missing = missing or error
                 brought += len(group)
             for target, before in evicted.items():
-                if await _evicted_keys(target) > before:
+                if await evicted_keys(target) > before:
                     raise Failure(f"{target.address} has evicted keys during the import: raise its maxmemory")
+            if missing is not None and not copy:
+                raise Unverified(f"{missing.message}, so no more keys are moved: stop the cluster's clients")
             progress.update("Keys imported", min(brought, total), max(total, brought))
         if not copy and (left := keys_in(parse_info(await client.text("INFO", "keyspace")))):
             raise Failure(f"{source} still has {left} key(s): stop its clients, and run the command again")
+    if missing is not None:
+        raise Unverified(
+            f"all keys were imported, but that could not be verified: {missing.message}. Clients may have deleted "
+            "keys, or a failover may have lost some"
+        )
     return brought
 
 
@@ -307,7 +317,3 @@ async def _blessed_among(source: Client, keys: list[bytes]) -> list[bytes]:
     if error := next((reply for reply in replies if isinstance(reply, ReplyError) and reply.code != "ERR"), None):
         raise Failure(f"{source.address} answered BLESS with: {error.text}")
     return [key for key, flags in zip(keys, replies, strict=True) if isinstance(flags, list) and flags]
-
-
-async def _evicted_keys(node: Client) -> int:
-    return int(parse_info(await node.text("INFO", "stats")).get("evicted_keys", "0"))

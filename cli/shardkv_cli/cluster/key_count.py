@@ -15,6 +15,10 @@ from .view import parse_info
 PORTION: Final = 500
 
 
+class KeysMissing(Failure):
+    """Keys that were written are gone. That alone does not show whether they were lost, or deleted by a client."""
+
+
 class KeyCount:
     """Looks keys up in batches. DBSIZE would not do, because the cluster may have other keys, and keys expire."""
 
@@ -38,10 +42,7 @@ class KeyCount:
         for owner, database in list(self._waiting):
             await self._look_up(owner, database)
         if self._missing:
-            raise Failure(
-                f"{self._missing} key(s) are missing afterwards, such as {self._example}: the cluster has evicted them "
-                "(see maxmemory) or lost them in a failover, or a client has deleted them"
-            )
+            raise KeysMissing(f"{self._missing} key(s) are missing afterwards, such as {self._example}")
 
     async def _look_up(self, owner: Client, database: int) -> None:
         keys = self._waiting.pop((owner, database))
@@ -65,3 +66,8 @@ class KeyCount:
 async def time_of(node: Client) -> int:
     """A node's clock, in Unix milliseconds. Raises Failure."""
     return int(parse_info(await node.text("INFO", "server")).get("server_time_usec", "0")) // 1000
+
+
+async def evicted_keys(node: Client) -> int:
+    """How many keys a node has evicted. Raises Failure."""
+    return int(parse_info(await node.text("INFO", "stats")).get("evicted_keys", "0"))

@@ -6,9 +6,10 @@ The folder is verified before the first write, and every key is looked up after 
 
 from __future__ import annotations
 
+import functools
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 from pathlib import Path
 from typing import Final, TypeAlias
 
@@ -24,7 +25,7 @@ from shardkv.values.timed import TimedCollection
 from ..access import Access
 from ..address import Address, address_word
 from ..client import Client, connect, each
-from ..exits import Failure, Unchanged, run
+from ..exits import Failure, Unchanged, Unverified, run
 from ..files.backup_manifest import saved_slots
 from ..files.check_backup import Verified, verify
 from ..files.point_in_time import restore_folders, unix_seconds
@@ -34,14 +35,19 @@ from ..render import Progress, errors_as_json, finish, show
 from ..restoring import restore_request
 from ..server_texts import Error, says
 from .change_options import changing_options, confirmed, if_unfinished, primaries_of
-from .key_count import KeyCount
+from .key_count import KeyCount, evicted_keys
 from .migration.plan import slots_of
 from .owners import survey_owners
 from .survey import NodeReport, Survey
+from .view import parse_info
 
 #: Requests, and about how many bytes, that a node gets before its replies are read.
 PORTION: Final = 200
 PORTION_BYTES: Final = 4 << 20
+_UNFINISHED: Final = (
+    "the backup is restored in part. A second run finishes it, but also brings back the keys that clients have deleted "
+    "since, such as finished jobs"
+)
 
 Request: TypeAlias = tuple[bytes, ...]
 #: The slots whose keys are restored, by the name of the snapshot; None for all slots.
@@ -133,9 +139,11 @@ def restore(
 ) -> None:
     """Load the functions and keys of the backup or the snapshots (*.rdb) in FOLDER into the cluster of HOST:PORT.
 
-    The folder is verified first, and the command fails if a key is missing from the cluster afterwards.
+    The folder is verified first, and every key is looked up afterwards. Exit code 3 means that all keys were restored,
+    but not all were found then, for example because clients have deleted some.
 
-    To resume after an interruption, run it again. Keys already restored are kept, or overwritten with --replace.
+    To resume after an interruption, run it again. Keys already restored are kept, or overwritten with --replace. Keys
+    that clients have deleted since come back.
 
     With --at, remove the later writes from all AOFs below the folders of stopped nodes, and keep backups.
     """
@@ -181,9 +189,13 @@ def load_backup(
         confirmed(f"Restore {keys} key(s){functions}{overwriting}?", yes=yes)
         loaded = run(lambda: load_functions(seen, libraries, replace, access))
         run(lambda: define(seen, definitions, access))
-        with if_unfinished("the backup is restored in part: to finish, repeat the command"):
+        evicted = run(lambda: _evicted_keys(seen, access))
+        with if_unfinished(_UNFINISHED):
             sent = run(lambda: restore_keys(seen, files, keys, replace, access, quiet=as_json, slots=slots))
+        try:
             count = run(lambda: _count_keys(seen, folder, slots, keys, access, quiet=as_json))
+        except Failure as failure:
+            raise run(functools.partial(_verdict, failure, seen, evicted, access)) from None
     line = f"{sent.restored} key(s) restored" + (f", {sent.kept} kept as they were." if sent.kept else ".")
     if libraries:
         line += f" {loaded} of {len(libraries)} function library(s) loaded."
@@ -277,10 +289,26 @@ async def restore_keys(
                         progress.update("Keys sent", done, total)
             await sender.flush()
             progress.update("Keys sent", total, total)
-        for client in clients.values():
-            if "role:master" not in await client.text("INFO", "replication"):
-                raise Failure(f"{client.address} has failed over, and may have lost keys")
     return sender
+
+
+async def _evicted_keys(seen: Survey, access: Access) -> int:
+    total = 0
+    for node in primaries_of(seen):
+        async with connect(node.address, access) as client:
+            total += await evicted_keys(client)
+    return total
+
+
+async def _verdict(failure: Failure, seen: Survey, evicted: int, access: Access) -> Failure:
+    """The result of a restore whose keys were all accepted, but not all found. Only eviction shows that any is lost."""
+    with suppress(Failure):
+        if await _evicted_keys(seen, access) > evicted:
+            return Failure(f"{failure.message}. The cluster has evicted keys, because its maxmemory is too low")
+    return Unverified(
+        f"all keys were restored, but that could not be verified: {failure.message}. Clients may have deleted keys, or "
+        "a failover may have lost some. A second restore would bring back what clients have deleted"
+    )
 
 
 async def _count_keys(
@@ -300,6 +328,9 @@ async def _count_keys(
                 progress.update("Keys counted", done, total)
         await count.finish()
         progress.update("Keys counted", total, total)
+        for client in set(owners.values()):
+            if parse_info(await client.text("INFO", "replication")).get("role") != "master":
+                raise Failure(f"{client.address} has failed over")
     if count.found + count.expired != total:
         raise Failure(f"the snapshots in {folder} have changed during the restore")
     return count

@@ -1,21 +1,27 @@
 """Reads ``nodes.json``, the manifest of a backup.
 
 It lists the cluster's nodes as ``redis-cli --cluster backup`` does. Since 0.4.0 a node also has ``saved_slots``, and
-since 0.9.0 a saved primary has ``snapshot``, with the fields of ``Summary``.
+since 0.9.0 a saved primary has ``snapshot``, with the fields of ``Summary``. Since 0.10.0 it also has ``shard``.
+
+A new backup replaces an earlier one at the moment when its manifest gets the name ``nodes.json.new``. Until that file
+has become ``nodes.json``, some snapshots of the new backup may still have the suffix ``.part``.
 """
 
 from __future__ import annotations
 
 import json
+import os
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
-from ..cluster.view import SLOTS
+from ..cluster.view import SLOTS, show_ranges, to_ranges
 from ..exits import Failure
 
 LAYOUT: Final = "nodes.json"
+NEW_LAYOUT: Final = f"{LAYOUT}.new"
+PART: Final = ".part"
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,9 +53,14 @@ def name_of(host: object, port: object, node: object) -> str:
     return f"redis-node-{host}-{port}-{node}.rdb"
 
 
+def manifest_in(folder: Path) -> Path:
+    """The manifest of the backup that a folder holds."""
+    return folder / (NEW_LAYOUT if os.path.exists(folder / NEW_LAYOUT) else LAYOUT)
+
+
 def read_manifest(folder: Path) -> list[Entry] | None:
     """An entry for each primary, or None if the folder has no manifest. Raises Failure."""
-    path = folder / LAYOUT
+    path = manifest_in(folder)
     try:
         entries = [_entry(node) for node in json.loads(path.read_bytes()) if not node.get("replicate")]
         if not entries or any("/" in entry.name for entry in entries):
@@ -61,8 +72,38 @@ def read_manifest(folder: Path) -> list[Entry] | None:
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
         raise Failure(f"{path} is damaged") from None
     if any(entry.summary for entry in entries):
-        return [entry for entry in entries if entry.is_required]
+        entries = [entry for entry in entries if entry.is_required]
+    if path.name == NEW_LAYOUT:
+        return [replace(each, name=each.name + PART * (folder / (each.name + PART)).exists()) for each in entries]
     return entries
+
+
+def former_files(folder: Path) -> list[str]:
+    """The snapshots that a folder's ``nodes.json`` lists. Raises Failure if that file is not a backup's."""
+    try:
+        nodes: list[dict[str, object]] = json.loads((folder / LAYOUT).read_bytes())
+        if not isinstance(nodes, list):
+            raise TypeError
+        names = [name_of(node["host"], node["port"], node["name"]) for node in nodes]
+    except FileNotFoundError:
+        return []
+    except OSError as error:
+        raise Failure(f"{folder / LAYOUT}: {error.strerror}") from error
+    except (ValueError, TypeError, KeyError):
+        raise Failure(f"{folder / LAYOUT} does not belong to a backup; choose another folder") from None
+    return [name for name in names if "/" not in name and (folder / name).exists()]
+
+
+def covered_slots(entries: Iterable[Entry]) -> frozenset[int]:
+    """The slots that had an owner when a backup was made."""
+    return frozenset().union(*(entry.slots for entry in entries))
+
+
+def lacking_slots(entries: Iterable[Entry]) -> str:
+    """A warning if a backup does not cover all slots, and otherwise an empty string."""
+    if not (lacking := set(range(SLOTS)) - covered_slots(entries)):
+        return ""
+    return f"the backup has no keys of {len(lacking)} slots that had no owner: {show_ranges(to_ranges(lacking)):.100}"
 
 
 def _entry(node: dict[str, Any]) -> Entry:

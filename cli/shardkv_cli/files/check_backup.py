@@ -16,7 +16,7 @@ from ..access import json_option
 from ..cluster.view import SLOTS, show_ranges, to_ranges
 from ..exits import Failure
 from ..render import errors_as_json, finish, show
-from .backup_manifest import LAYOUT, Entry, read_manifest
+from .backup_manifest import LAYOUT, NEW_LAYOUT, PART, Entry, former_files, lacking_slots, manifest_in, read_manifest
 from .snapshot_contents import Contents, read_contents, size_and_checksum, slot_state_of
 
 _NAME_IN_A_BACKUP: Final = re.compile(r"redis-node-.*-[0-9a-f]{40}\.rdb")
@@ -56,8 +56,12 @@ def verify(folder: Path) -> Verified:
         entries = None
     if entries is None:
         entries = _without_manifest(folder, present, result)
-    elif not all(entry.summary for entry in entries):
-        result.warnings.append(f"{LAYOUT} has no checksums, so a snapshot from another backup would go unnoticed")
+    else:
+        if not all(entry.summary for entry in entries):
+            result.warnings.append(f"{LAYOUT} has no checksums, so a snapshot from another backup would go unnoticed")
+        result.warnings += filter(None, [lacking_slots(entries)])
+        if manifest_in(folder).name == NEW_LAYOUT:
+            present = _while_replacing(folder, present, entries)
     for entry in entries:
         lost = f" (slots {show_ranges(to_ranges(entry.slots))})" if entry.slots else ""
         if entry.name in present:
@@ -72,6 +76,15 @@ def verify(folder: Path) -> Verified:
     if not present:
         result.problems.append(f"there is no *.rdb in {folder}")
     return result
+
+
+def _while_replacing(folder: Path, present: list[str], entries: list[Entry]) -> list[str]:
+    """The snapshots of a folder, without what is left of the backup that the one with these entries has replaced."""
+    replaced = {entry.name.removesuffix(PART) for entry in entries}
+    with suppress(Failure):
+        replaced.update(former_files(folder))
+    new = [entry.name for entry in entries if (folder / entry.name).exists()]
+    return [*new, *(name for name in present if name not in replaced)]
 
 
 def _without_manifest(folder: Path, names: list[str], result: Verified) -> list[Entry]:
@@ -117,7 +130,7 @@ def check_backup(folder: Path, as_json: bool) -> None:
     Compares each file's size, checksum and number of keys, and decodes every value. It needs no cluster.
     """
     with errors_as_json(as_json, command="check-backup", result="failed"):
-        if not (folder / LAYOUT).exists():
+        if not manifest_in(folder).exists():
             raise Failure(f"{folder / LAYOUT} is missing; check-rdb checks a plain snapshot")
         found = verify(folder)
         found.report(as_json=as_json)

@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import errno
 import json
+import re
+import shutil
 from pathlib import Path
 
 import pytest
+from shardkv_cli.cluster import backup
+from shardkv_cli.files import backup_folder
 
 from tests.properties.test_backup import DATABASES, admin, cluster, everything, lone_cluster
-from tests.support.processes import Node
+from tests.support.any_cluster import ask
+from tests.support.processes import Node, wait_for
 
 __all__ = ["cluster"]  # a fixture
 
@@ -71,3 +77,97 @@ def test_restore_refuses_a_damaged_or_unfitting_backup_before_it_writes(cluster:
         (tmp_path / "redis-node-z.rdb").unlink()
         assert admin("restore", place(cluster), tmp_path, "--yes").exit_code == 0
         assert everything(client) == saved
+
+
+def test_a_backup_of_fewer_slots_or_of_another_cluster_replaces_none(cluster: Node, tmp_path: Path) -> None:
+    whole, part = tmp_path / "whole", tmp_path / "part"
+    with lone_cluster() as node:
+        assert admin("backup", place(node), whole).exit_code == 0
+        before = files(whole)
+        refused = admin("backup", place(cluster), whole, "--yes")
+        assert (refused.exit_code, "no node or shard in common" in refused.output) == (1, True)
+        ask(node, "CLUSTER", "DELSLOTSRANGE", 0, 99)
+        for option in ("--yes", "--dry-run"):
+            refused = admin("backup", place(node), whole, option)
+            assert (refused.exit_code, "the slots 0-99, which have no owner now" in refused.output) == (1, True)
+        assert files(whole) == before
+        for words in (["backup", place(node), part], ["backup", place(node), part, "--yes"], ["check-backup", part]):
+            done = admin(*words)
+            assert (done.exit_code, "Warning: the backup has no keys of 100 slots" in done.output) == (0, True)
+
+
+def test_slots_that_lose_their_owner_meanwhile_keep_the_earlier_backup(tmp_path: Path, monkeypatch) -> None:
+    with lone_cluster() as node:
+        assert admin("backup", place(node), tmp_path).exit_code == 0
+        before = files(tmp_path)
+        monkeypatch.setattr(backup, "confirmed", lambda *_, yes: ask(node, "CLUSTER", "DELSLOTS", 0))
+        assert "no owner now" in admin("backup", place(node), tmp_path).output
+        assert files(tmp_path) == before
+
+
+def with_other_node(folder: Path) -> None:
+    """Make a backup look as if its shard's node had been replaced since."""
+    [snapshot], manifest = folder.glob("*.rdb"), folder / "nodes.json"
+    manifest.write_text(manifest.read_text().replace(snapshot.stem[-40:], "a" * 40))
+    snapshot.rename(snapshot.with_stem(snapshot.stem[:-40] + "a" * 40))
+
+
+@pytest.mark.parametrize("is_node_new", [False, True])
+def test_the_folder_holds_one_whole_backup_at_every_moment(tmp_path: Path, monkeypatch, is_node_new: bool) -> None:
+    folder, moments = tmp_path / "saved", []
+
+    def copying(step):
+        def copy_first(*args, **options):
+            moments.append(shutil.copytree(folder, tmp_path / str(len(moments))))
+            return step(*args, **options)
+
+        return copy_first
+
+    with lone_cluster() as node:
+        assert admin("backup", place(node), folder).exit_code == 0
+        if is_node_new:
+            with_other_node(folder)
+        ask(node, "SET", "new", 1)
+        with monkeypatch.context() as patch:
+            for name in ("replace", "unlink"):
+                patch.setattr(Path, name, copying(getattr(Path, name)))
+            assert admin("backup", place(node), folder, "--yes").exit_code == 0
+        keys = [json.loads(admin("check-backup", moment, "--json").stdout).get("keys") for moment in moments]
+        assert keys == [0] + [1] * (len(moments) - 1)
+        for moment in moments[1:]:
+            ask(node, "DEL", "new")
+            assert admin("restore", place(node), moment, "--yes").exit_code == 0
+            assert ask(node, "GET", "new") == b"1"
+            assert admin("backup", place(node), moment, "--yes").exit_code == 0
+            assert files(moment).keys() == files(folder).keys()
+
+
+def test_a_failing_disk_leaves_the_new_backup_once_it_counts(cluster: Node, tmp_path: Path, monkeypatch) -> None:
+    def fail(folder: Path) -> None:
+        if (folder / "nodes.json.new").exists():
+            raise OSError(errno.EIO, "Input/output error")
+
+    monkeypatch.setattr(backup_folder, "sync_folder", fail)
+    assert "the new backup is whole" in admin("backup", place(cluster), tmp_path).output
+    assert admin("check-backup", tmp_path).exit_code == 0
+
+
+def test_two_backups_do_not_write_to_one_folder(cluster: Node, tmp_path: Path) -> None:
+    with backup_folder.locked(tmp_path):
+        assert "another backup is writing" in admin("backup", place(cluster), tmp_path).output
+    assert admin("backup", place(cluster), tmp_path).exit_code == 0
+
+
+def test_a_restore_beside_a_worker_is_unverified_and_advises_no_repetition(tmp_path: Path) -> None:
+    with lone_cluster() as node, node.client() as worker:
+        ask(node, "RPUSH", "jobs", "pay")
+        assert admin("backup", place(node), tmp_path).exit_code == 0
+        ask(node, "DEL", "jobs")
+        worker.send("BLPOP", "jobs", 0)
+        wait_for(lambda: b"blocked_clients:1" in ask(node, "INFO", "clients"), 60)
+        done = admin("restore", place(node), tmp_path, "--yes", "--json")
+        assert (done.exit_code, json.loads(done.stdout)["result"]) == (3, "unverified")
+        assert not re.search("repeat|again|finish", done.output)
+        ask(node, "SET", "jobs", "newer")
+        assert "1 kept as they were" in admin("restore", place(node), tmp_path, "--yes").output
+        assert ask(node, "GET", "jobs") == b"newer"
