@@ -8,6 +8,8 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner, Result
 from shardkv_cli.admin import main
+from shardkv_cli.files import check_aof
+from shardkv_node.disk.durable_files import FileLock
 
 from shardkv.persist.aof.records import encode, timestamp
 
@@ -54,7 +56,6 @@ def test_a_valid_aof_is_reported_file_by_file(tmp_path: Path) -> None:
         (MULTI + SET_B, "the file ends within a transaction"),
         (MULTI + SET_B[:9], "the file ends within a command"),
         (b"garbage" + SET_B, "expected '*' and a number, found b'garbage*3'"),
-        (encode([[b"NOSUCH"]]) + SET_B, "there is no command 'NOSUCH'"),
         (SET_B.replace(b"$1\r\n2", b"$999\r\n2") + SET_B, "a command is longer than the file"),
     ],
 )
@@ -136,3 +137,30 @@ def test_an_unreadable_file_is_reported_in_one_line(tmp_path: Path) -> None:
     manifest.write_text("nonsense\n")
     told = "line 1: Invalid AOF manifest file format, expected key-value pairs"
     assert _check(manifest).output == f"Error: {manifest} is not a valid manifest: {told}\n"
+
+
+def test_a_command_of_a_module_is_not_verified_and_never_cut_off(tmp_path: Path) -> None:
+    whole = encode([[b"MARKS.SET", b"a"]]) + SET_B
+    manifest, [_, path] = _log(tmp_path, SNAPSHOT, whole)
+    for words in ([], ["--fix", "--yes"]):
+        result = _check(manifest, *words)
+        assert (result.exit_code, "--fix" in result.output, path.read_bytes()) == (3, False, whole)
+        assert "could not be verified, because these commands are not built in: 'MARKS.SET'" in result.output
+    assert json.loads(_check("--json", manifest).stdout)["files"][1]["unknown_commands"] == ["MARKS.SET"]
+    path.write_bytes(whole + SET_A[:-1])
+    assert _check(manifest).exit_code == 1
+    assert (_check("--fix", "--yes", manifest).exit_code, path.read_bytes()) == (0, whole)
+
+
+def test_the_files_of_a_running_node_are_not_cut(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    manifest, [_, path] = _log(tmp_path, SNAPSHOT, SET_A + b"*")
+    locks = [FileLock(manifest)]
+    for file in (manifest, path):
+        assert "is in use: stop its node" in _check("--fix", file).output
+    locks.pop().release()
+    monkeypatch.setattr(check_aof, "confirmed", lambda *_, yes: locks.append(FileLock(manifest)))
+    assert "is in use: stop its node" in _check("--fix", manifest).output
+    locks.pop().release()
+    monkeypatch.setattr(check_aof, "confirmed", lambda *_, yes: path.write_bytes(SET_A + SET_B))
+    assert "has changed since it was read" in _check("--fix", manifest).output
+    assert path.read_bytes() == SET_A + SET_B

@@ -19,6 +19,7 @@ from shardkv.persist.aof.manifest import ManifestFault
 from ..exits import Failure
 
 CHUNK: Final = 1 << 18
+_UNKNOWN_NAMED: Final = 10
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,6 +40,7 @@ class Report:
     modified: int = 0  #: in Unix seconds
     #: each packed ``SlotState`` among the commands, after an offset between the preceding timestamp and itself
     slot_states: Sequence[tuple[int, bytes]] = ()
+    unknown: Sequence[str] = ()  #: the names of the first few commands that are not built in
 
     def document(self) -> dict[str, Any]:
         """The report as a JSON document."""
@@ -48,6 +50,7 @@ class Report:
             "sound_up_to": self.sound,
             "keys": self.keys,
             "commands": self.commands,
+            **({"unknown_commands": list(self.unknown)} if self.unknown else {}),
             "error": None
             if self.damage is None
             else {"offset": self.damage.offset, "reason": self.damage.reason, "torn": self.damage.torn},
@@ -58,7 +61,7 @@ class Report:
         holds = f"{self.keys} keys in a snapshot, " if self.snapshot else ""
         text = f"{self.path}: {self.size} bytes, {holds}{self.commands} commands"
         if self.damage is None:
-            return f"{text}: sound"
+            return f"{text}: {'well-formed' if self.unknown else 'sound'}"
         return (
             f"{text}, valid up to byte {self.sound} ({self.size - self.sound} bytes after it); at byte "
             f"{self.damage.offset}: {self.damage.reason}"
@@ -86,13 +89,18 @@ def files_of(path: Path) -> list[Path]:
 
 
 def examine(path: Path, *, last: bool, any_command: bool = False) -> Report:
-    """Read a file to its end. ``any_command``: one of a module is no damage. Raises Failure."""
+    """Read a file to its end. A command that is not built in may be a module's, so it is no damage. With
+    ``any_command`` it is not even reported. Raises Failure."""
+    unknown: list[str] = []
     slot_states: list[tuple[int, bytes]] = []
 
     def inspect(words: list[bytes]) -> str | None:
         if words[0] == b"REPLCONF" and words[3:-1] == [slot_state.FIELD]:
             slot_states.append((check.sound, words[-1]))
-        return None if any_command else refuses(words)
+        if not any_command and len(unknown) < _UNKNOWN_NAMED and refuses(words):
+            name = words[0][:64].decode("utf-8", "backslashreplace")
+            unknown.extend([name] * (name not in unknown))
+        return None
 
     check = FileCheck(inspect)
     try:
@@ -117,6 +125,7 @@ def examine(path: Path, *, last: bool, any_command: bool = False) -> Report:
         check.untimed,
         modified,
         slot_states,
+        unknown,
     )
 
 
@@ -132,6 +141,8 @@ def cut(report: Report, length: int | None = None) -> Path:
     """Back up a file and truncate it, by default to its valid part. Returns the backup's path. Raises Failure."""
     copy = backup_of(report.path)
     try:
+        if report.path.stat().st_size != report.size:
+            raise Failure(f"{report.path} has changed since it was read, so it is not cut: stop what writes to it")
         shutil.copy2(report.path, copy)
         with copy.open("rb") as file:
             sync(file.fileno())

@@ -10,17 +10,17 @@ import click
 
 from ..access import json_option
 from ..cluster.change_options import confirmed
-from ..exits import OK, PROBLEM, Failure
-from ..render import emit
+from ..exits import OK, PROBLEM, UNVERIFIED, Failure
+from ..render import emit, show
 from .aof_files import Report as Report
 from .aof_files import cut, examine, files_of
-from .point_in_time import cuts_of, refuse_running, shown_time, unix_seconds
+from .point_in_time import cuts_without_moves, refuse_running, shown_time, unix_seconds
 
 
 def truncate(file: Path, seconds: int, *, as_json: bool) -> None:
     """Remove the commands after this second. Raises Failure."""
     refuse_running(file)
-    done = [one.apply() for one in cuts_of(file, seconds)]
+    done = [one.apply() for one in cuts_without_moves(file, seconds)]
     if as_json:
         emit({"command": "check-aof", "at": seconds, "cut": done})
         return
@@ -40,6 +40,7 @@ def repair(reports: Sequence[Report], *, yes: bool, quiet: bool) -> None:
             raise Failure(f"{report.path} can't be repaired: its RDB preamble is damaged")
         lost = report.size - report.sound
         confirmed(f"Truncate {report.path} from {report.size} to {report.sound} bytes ({lost} are lost)?", yes=yes)
+        refuse_running(report.path)  # The question may have been open for a long time.
         copy = cut(report)
         if not quiet:
             click.echo(f"{report.path} was truncated to {report.sound} bytes; the original is in {copy}")
@@ -61,12 +62,17 @@ def check_aof(file: Path, fix: bool, yes: bool, as_json: bool, until: int | None
     """Check an append-only file (AOF) and report its contents, or where and how it is damaged.
 
     FILE is a manifest (all its files are read), a single log file, or a base.
+
+    Exit code 3 means that the files are well-formed, but have commands that are not built in, such as those of your own
+    modules. --fix never cuts at such a command, and refuses the files of a running node.
     """
     if until is not None:
         if fix:
             raise click.UsageError("--fix and --truncate-to-timestamp cannot be combined")
         truncate(file, until, as_json=as_json)
         return
+    if fix:
+        refuse_running(file)
     paths = files_of(file)
     reports = [examine(path, last=path == paths[-1]) for path in paths]
     damaged = any(report.damage is not None for report in reports)
@@ -75,10 +81,17 @@ def check_aof(file: Path, fix: bool, yes: bool, as_json: bool, until: int | None
             click.echo(report.line(), err=report.damage is not None)
     if damaged and fix:
         repair(reports, yes=yes, quiet=as_json)
+    unknown = ", ".join(dict.fromkeys(repr(name) for report in reports for name in report.unknown))
+    if unknown:
+        show(
+            f"{file} could not be verified, because these commands are not built in: {unknown}. A node that has their "
+            "module can load it.",
+            err=True,
+        )
     if as_json:
         emit({"command": "check-aof", "files": [report.document() for report in reports], "fixed": damaged and fix})
-    elif not damaged:
+    elif not (damaged or unknown):
         click.echo(f"{file} is valid.")
-    elif not fix and all(report.damage is None or report.last for report in reports):
+    elif damaged and not fix and all(report.damage is None or report.last for report in reports):
         click.echo("--fix truncates it there, and keeps a copy.", err=True)
-    sys.exit(PROBLEM if damaged and not fix else OK)
+    sys.exit((OK if fix else PROBLEM) if damaged else UNVERIFIED if unknown else OK)

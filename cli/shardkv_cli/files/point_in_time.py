@@ -66,6 +66,20 @@ def cuts_of(file: Path, seconds: int) -> list[Cut]:
     return _cuts_in(file, _reports_of(file), seconds)
 
 
+def cuts_without_moves(file: Path, seconds: int) -> list[Cut]:
+    """The same, but it also raises Failure if slots have moved since that second."""
+    reports = _reports_of(file)
+    cuts = _cuts_in(file, reports, seconds)
+    if moved := _moved_slots(reports, cuts):
+        raise Unchanged(f"{_loss_of(moved, seconds)}: choose a later time, or accept that with restore --at --partial")
+    return cuts
+
+
+def _loss_of(moved: int, seconds: int) -> str:
+    slots = show_ranges(ranges_of(moved))
+    return f"slots {slots} have moved since {shown_time(seconds)}, and going back can lose their keys"
+
+
 def _reports_of(file: Path) -> list[Report]:
     paths = files_of(file)
     return [examine(path, last=path == paths[-1], any_command=True) for path in paths]
@@ -119,9 +133,13 @@ def _moved_slots(reports: Sequence[Report], cuts: Sequence[Cut]) -> int | None:
 
 
 def refuse_running(file: Path) -> None:
-    """Raise Failure if a node seems to use this AOF: it holds the lock of its nodes.conf, or has a file of it open."""
-    in_use = False
-    for lock in file.absolute().parent.parent.glob("*.lock") if file.name.endswith(".manifest") else ():
+    """Raise Failure if a node seems to use this AOF: it holds its lock or that of its nodes.conf, or has it open."""
+    in_use, folder = False, file.absolute().parent
+    # The names of an AOF's files begin like that of its manifest.
+    locks = [
+        lock for lock in folder.glob("*.manifest.lock") if file.name.startswith(lock.name[: -len("manifest.lock")])
+    ]
+    for lock in [*locks, *(folder.parent.glob("*.lock") if file.name.endswith(".manifest") else ())]:
         with suppress(PermissionError), lock.open("rb") as held:
             try:
                 fcntl.flock(held, fcntl.LOCK_SH | fcntl.LOCK_NB)
@@ -175,10 +193,7 @@ def restore_folders(
         if slots is None and its_cuts and (manifest.parent.parent / "nodes.conf").exists():
             show(f"Warning: {manifest} records no slots. If any have moved since, their keys can be lost.", err=True)
     if moved:
-        loss = (
-            f"slots {show_ranges(ranges_of(moved))} have moved since {shown_time(seconds)}, and going back can lose "
-            "their keys"
-        )
+        loss = _loss_of(moved, seconds)
         if not partial:
             raise Unchanged(f"{loss}: choose a later time, or accept that with --partial")
         show(f"Warning: {loss}.", err=True)
@@ -188,6 +203,8 @@ def restore_folders(
         return
     if cuts:
         confirmed(f"Remove the writes after {shown_time(seconds)} from {len(cuts)} file(s)?", yes=yes)
+    for manifest in manifests:  # The question may have been open for a long time.
+        refuse_running(manifest)
     done = [one.apply() for one in cuts]
     line = f"{len(manifests)} AOF(s) end at {shown_time(seconds)}. Start the nodes with appendonly yes."
     finish(

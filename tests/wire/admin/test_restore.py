@@ -88,6 +88,8 @@ def test_going_back_past_a_move_is_refused_on_both_of_its_sides(atomic: bool, re
         for node in cluster.nodes:
             refused = admin("restore", "--at", before, node.folder, "--yes")
             assert (refused.exit_code, f"slots {key_slot(b'a')} have moved" in refused.output) == (1, True)
+            [manifest] = node.folder.glob("*/*.manifest")
+            assert "have moved" in admin("check-aof", "--truncate-to-timestamp", before, manifest).output
             assert admin("restore", "--at", before, node.folder, "--dry-run", "--partial").exit_code == 0
             assert admin("restore", "--at", after, node.folder, "--yes").exit_code == 0
         for node in cluster.nodes:
