@@ -36,7 +36,7 @@ STILL = [f"still:{{{number % TAGS}}}{number}" for number in range(600)]
 CAUSES = re.compile(
     "of the source have moved|cannot resume from the saved position|the cluster is not healthy|is importing slots"
     "|already .nothing was changed.; with --replace|failed over or moved slots|which the source lacks"
-    "|cannot be reached|closed the connection|LOADING"
+    "|differs on the target|has its own|cannot be reached|closed the connection|LOADING"
 )
 
 

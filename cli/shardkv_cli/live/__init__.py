@@ -18,6 +18,11 @@ The same two offsets make a comparison exact while clients write: ``shard_import
 between them with what the target has there. It compares all keys of both sides once, and from then on those that change
 (``rounds``). If a primary of the target restarts, fails over or changes its slots, all keys are compared again.
 
+Every write to the target passes ``gate``, which spares the target's own data. Once the target has caught up, clients
+may use it. So a difference that the stream does not explain stops the import, and a run that resumes first *examines*
+the target: it compares all keys that the stream has left alone, and keeps the others in doubt until then. A target
+that the import does not recognize is examined too.
+
 A primary that gives slots away deletes their keys, and its stream does not say why. So before a deletion is forwarded,
 the primary is asked for the key. If it redirects because the slot has moved, the import stops.
 """

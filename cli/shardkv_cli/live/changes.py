@@ -22,6 +22,9 @@ Place: TypeAlias = tuple[int, int]
 Name: TypeAlias = tuple[int, bytes]
 #: A request with the database that it runs in.
 Step: TypeAlias = tuple[int, list[bytes]]
+#: Function libraries and search indexes have a ``Name`` too, with one of these in the place of the database.
+LIBRARIES: Final = -1
+INDEXES: Final = -2
 
 
 class Treatment(Enum):

@@ -14,7 +14,8 @@ from ..render import finish, show
 from .display import Display
 from .feed import Feed
 from .following import Following, ImportProgress
-from .imported_keys import AllKeys, ImportedKeys, record_path
+from .gate import Permit
+from .imported_keys import ImportedKeys, record_path
 from .plan import ImportPlan, plan_import, usual_position
 from .position import locked
 from .servers import reach
@@ -23,6 +24,8 @@ from .source import Shard
 
 #: Values may be large, and servers busy.
 ANSWER_SECONDS: Final = 60.0
+#: Once the target has caught up, --replace would undo the writes of its clients.
+_LATER: Final = " without --replace"
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,16 +50,25 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
     if options.dry_run:
         finish("import", "planned", options.as_json, "Nothing was changed (--dry-run).", keys=plan.total)
         return
-    confirmed(_question(plan, source, to), yes=options.yes)
+    confirmed(_question(plan, source, to, replace=options.replace), yes=options.yes)
     display = Display(plan.total, quiet=options.as_json)
 
     async def go() -> Following:
-        imported = AllKeys() if plan.position.alone else ImportedKeys(record_path(path))
+        imported = ImportedKeys(record_path(path))
         if plan.continues:
             imported.load()
         else:
             imported.complete()
-        carriers = await _importers(plan, outside, access, imported, replace=options.replace)
+        alone, replace = plan.position.alone, options.replace
+        permit = Permit(
+            imported,
+            overwrites=replace or not alone,
+            clears=replace and alone,
+            replace=replace,
+            fills_empty=replace or not plan.position.followed,
+            servers=set(plan.position.servers),
+        )
+        carriers = await _importers(plan, outside, access, permit)
         following = Following(carriers, outside, plan.position, path, display.update)
 
         def in_step(seen: ImportProgress) -> None:
@@ -91,7 +103,7 @@ def _conclude(following: Following, source: Address, to: Address, path: Path, op
             "Stop the source within that time, or it acknowledges the writes that wait there, and they are lost."
         )
     else:
-        line = f"{to} has everything that {source} had. The same command resumes from here."
+        line = f"{to} has everything that {source} had. The same command{_LATER * options.replace} resumes from here."
     finish(
         "import",
         "held" if following.held else "in step",
@@ -120,7 +132,9 @@ def _described(plan: ImportPlan, source: Address, to: Address) -> list[str]:
     ]
 
 
-def _question(plan: ImportPlan, source: Address, to: Address) -> str:
+def _question(plan: ImportPlan, source: Address, to: Address, *, replace: bool) -> str:
+    if plan.resumed and replace:
+        return f"Resume the import into {to}, and undo what its clients have written to the imported keys?"
     if plan.resumed:
         return f"Resume the import into {to}?"
     if not plan.there:
@@ -138,14 +152,15 @@ def _moment(seen: ImportProgress, source: Address, to: Address, options: ImportO
     lines = [f"In sync: {to} has everything that {source} has ({equal})."]
     if options.hold is None and not options.wait:
         lines += [
-            "To switch without losing a write, press Ctrl-C and run the same command with --hold 60:",
+            "To switch without losing a write, press Ctrl-C and run the same command with --hold 60"
+            f"{' and' * options.replace}{_LATER * options.replace}:",
             "it resumes, pauses writes, copies the last ones, and reports when to switch the clients.",
         ]
     return lines
 
 
 async def _importers(
-    plan: ImportPlan, outside: Access, access: Access, imported: ImportedKeys, *, replace: bool
+    plan: ImportPlan, outside: Access, access: Access, permit: Permit
 ) -> list[tuple[Shard, ShardImporter]]:
     """One for each primary of the source, each with connections of its own."""
     position = plan.position
@@ -160,8 +175,10 @@ async def _importers(
             shard.scope,
             alone=position.alone,
             place=(part.offset, part.database) if part else None,
-            imported=imported,
+            permit=permit,
         )
-        carrier.guarded = position.followed and not replace
+        carrier.guarded = position.followed and not permit.replace
+        if plan.examines:
+            carrier.examine_first()
         carriers.append((shard, carrier))
     return carriers

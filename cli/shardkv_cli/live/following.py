@@ -122,6 +122,7 @@ class Following:
                 self.position = replace(self.position, followed=True)
                 for gauge in self._gauges:
                     gauge.carrier.guarded = True
+                    gauge.carrier.permit.clears = gauge.carrier.permit.fills_empty = False
                 in_step(standing)
                 if hold is not None:
                     await self._hold(hold)
@@ -158,7 +159,8 @@ class Following:
             place, carrier = gauge.carrier.place, gauge.carrier
             if place is not None and carrier.feed.history:
                 parts.append(Part(gauge.shard.slots, carrier.feed.history, *place))
-        self.position = replace(self.position, parts=tuple(parts))
+        servers = tuple(sorted(self._gauges[0].carrier.permit.servers))
+        self.position = replace(self.position, parts=tuple(parts), servers=servers)
         write_position(self._path, self.position)
 
     # ---- progress
@@ -220,8 +222,9 @@ class Following:
     async def _verify(self, *, paused: bool = False) -> None:
         """Compare the latest writes and the functions. Raises Failure."""
         await self._compare_changes(paused=paused)
-        sources, target = [gauge.shard.address for gauge in self._gauges], self._gauges[0].carrier.target
-        self.warnings += await match_functions(sources, self._access, target.places, target.access)
+        sources, first = [gauge.shard.address for gauge in self._gauges], self._gauges[0].carrier
+        target = first.target
+        self.warnings += await match_functions(sources, self._access, target.places, target.access, first.permit)
         if kept := sum(gauge.carrier.kept for gauge in self._gauges):
             self.warnings.append(f"the target keeps {kept} key(s) that the source lacks, because they count as its own")
         self.standing, self.verified = self._sum(), True

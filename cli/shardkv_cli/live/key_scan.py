@@ -21,6 +21,7 @@ class KeyScan:
     ) -> None:
         self.history = history
         self.kept = 0  #: the keys of the target that were not imported
+        self.takes_own_keys = False  #: those are compared too
         self._primary = primary
         self._target = target
         self._scope = scope
@@ -47,7 +48,7 @@ class KeyScan:
         names = [name for name in names if self._scope is None or key_slot(name[1]) in self._scope]
         if place:
             lacking = await self._primary.lacking(names)
-            names = [name for name in lacking if name in self._imported]
+            names = [name for name in lacking if self.takes_own_keys or self._imported.has_written(name)]
             self.kept += len(lacking) - len(names)
         rounds.add(names, only_on_target=place is not None)
         self._cursor = cursor

@@ -29,13 +29,14 @@ class Part:
 @dataclass(frozen=True, slots=True)
 class Position:
     """``alone``: the target was empty when the import began. ``followed``: it has been in sync before, so clients may
-    have switched to it."""
+    have switched to it. ``servers``: the ids by which the import knows it, since 0.10.0."""
 
     source: str
     target: str
     alone: bool
     followed: bool
     parts: tuple[Part, ...]
+    servers: tuple[str, ...] = ()
 
     def part(self, slots: Ranges) -> Part | None:
         """The part for the primary with these slots."""
@@ -61,7 +62,8 @@ def read_position(path: Path, target: Address, members: Sequence[Address] = ()) 
             Part(_ranges(part["slots"]), str(part["history"]), int(part["offset"]), int(part["database"]))
             for part in document.pop("parts")
         ]
-        position = Position(**document, parts=tuple(parts))
+        servers = tuple(map(str, document.pop("servers", ())))
+        position = Position(**document, parts=tuple(parts), servers=servers)
     except FileNotFoundError:
         return None
     except OSError as error:

@@ -17,8 +17,9 @@ from .changes import Name
 #: Unless somebody waits for it, a round begins this long after the last, or later if that one was slow.
 REST_SECONDS: Final = 2.0
 REST_FACTOR: Final = 10
-#: How many deleted keys are remembered.
-DELETED_MAX: Final = 100_000
+#: So many keys that the stream has changed are remembered. A failover of the target can lose the latest changes.
+RECENT_MAX: Final = 100_000
+DELETED_MAX: Final = RECENT_MAX  #: its name before 0.10.0
 
 
 class Rounds:
@@ -31,7 +32,8 @@ class Rounds:
         self.changed: set[Name] = set()  #: the keys of the next round
         #: The keys that the running round has left, each with whether it was only found by a scan of the target.
         self.left: OrderedDict[Name, bool] = OrderedDict()
-        self._deleted: OrderedDict[Name, None] = OrderedDict()
+        self._recent: OrderedDict[Name, None] = OrderedDict()
+        self._streamed: set[Name] = set()  #: the keys of the running round that the stream has changed
         self._rest_until = -inf
 
     def is_due(self, now: float) -> bool:
@@ -41,6 +43,7 @@ class Rounds:
         """Begin a round. ``changed`` must have all writes before ``now``."""
         self.began = now
         self.left.update(dict.fromkeys(self.changed, False))
+        self._streamed |= self.changed
         self.changed.clear()
 
     def add(self, names: Iterable[Name], *, only_on_target: bool) -> None:
@@ -51,19 +54,24 @@ class Rounds:
     def first(self, count: int, skipped: Container[Name]) -> list[Name]:
         return list(islice((name for name in self.left if name not in skipped), count))
 
-    def settle(self, name: Name, *, exists: bool) -> None:
-        """A key is equal on both sides."""
+    def settle(self, name: Name, *, exists: bool = True) -> None:
+        """A key is equal on both sides, whether or not it ``exists``."""
+        if self.is_streamed(name):
+            self._recent[name] = None
+            self._recent.move_to_end(name)
+            if len(self._recent) > RECENT_MAX:
+                self._recent.popitem(last=False)
         self.left.pop(name, None)
         self.changed.discard(name)
-        if not exists:
-            self._deleted[name] = None
-            self._deleted.move_to_end(name)
-            if len(self._deleted) > DELETED_MAX:
-                self._deleted.popitem(last=False)
+        self._streamed.discard(name)
+
+    def is_streamed(self, name: Name) -> bool:
+        """Whether the source's stream has changed a key since it was last compared."""
+        return name in self.changed or name in self._streamed
 
     def is_unexplained(self, name: Name) -> bool:
-        """Whether only the target has a key, and the source was not seen to delete it."""
-        return self.left.get(name, False) and name not in self.changed and name not in self._deleted
+        """Whether the source's stream has not changed a key lately, so that it cannot be why the two sides differ."""
+        return not self.is_streamed(name) and name not in self._recent
 
     def finish(self, now: float) -> None:
         """End the running round, which has no keys left."""

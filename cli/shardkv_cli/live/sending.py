@@ -33,7 +33,7 @@ def batch_of(change: Change) -> RequestBatch:
             steps.append((database, [b"PTTL", words[1]]))
         steps += [(database, request) for request in _for_clients(words)]
     slot = key_slot(change.names[0][1]) if change.names else 0
-    return RequestBatch(slot, steps, together=len(change.steps) > 1)
+    return RequestBatch(slot, steps, together=len(change.steps) > 1, names=change.names)
 
 
 def _for_clients(words: list[bytes]) -> list[list[bytes]]:

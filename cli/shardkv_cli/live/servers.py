@@ -43,6 +43,7 @@ class RequestBatch:
     slot: int | None
     steps: list[Step]
     together: bool = False  #: as a transaction
+    names: Sequence[Name] = ()  #: what it changes
 
 
 class IncompatibleTarget(Failure):
@@ -98,6 +99,7 @@ class Servers:
     owners: dict[int, Address] = field(default_factory=dict)  #: by slot
     valkey: bool = field(default=False, kw_only=True)  #: it stores hashes with field expiry in Valkey's format
     members: list[Address] = field(default_factory=list, kw_only=True)  #: all nodes of a cluster
+    lost_connections: int = field(default=0, kw_only=True)  #: another server may answer after each
     _lines: dict[Address, _Line] = field(default_factory=dict)
 
     async def send(self, parcels: Sequence[RequestBatch]) -> list[Answer]:
@@ -177,6 +179,7 @@ class Servers:
     async def _drop(self, place: Address) -> None:
         line = self._lines.pop(place, None)
         if line is not None:
+            self.lost_connections += 1
             await line.stack.aclose()
 
     async def everywhere(self, steps: Sequence[Step]) -> list[Answer]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Collection
 from time import time
 from typing import Final
 
@@ -16,8 +17,10 @@ from ..module_data import requests_for
 from .blessings import BlessingCopier
 from .changes import Change, Cutter, Name, Place, Treatment, UnsupportedChange, deleted_by, shown, written_by
 from .compaction_rules import refuse_losing_rules
+from .definitions import may_delete_documents
 from .doubts import Doubts
 from .feed import PAUSE, Feed, Snapshot
+from .gate import OWN_DATA, REPLACE_ADVICE, Permit, described
 from .imported_keys import AllKeys, ImportedKeys
 from .key_scan import KeyScan
 from .primary import Primary, SourceChanged
@@ -36,11 +39,14 @@ KEYS_READ: Final = range(20, 1001)
 READ_BYTES: Final = 4 << 20
 #: The milliseconds by which clocks may differ: a key that expires so soon may be gone on one side already.
 SOON: Final = 5000
+#: How often a shard looks whether the others have finished their examination.
+POLL_SECONDS: Final = 0.05
 
 
 class ShardImporter:
     """``scope``: the primary's slots, None for a standalone server. ``alone``: the target holds only data from the
-    source. ``place``: where an earlier run stopped. ``imported``: the keys that may be deleted on the target."""
+    source. ``place``: where an earlier run stopped. ``permit``: what may be changed on the target. Without it, that
+    follows from ``alone`` and from the ``imported`` keys."""
 
     def __init__(
         self,
@@ -52,10 +58,11 @@ class ShardImporter:
         alone: bool,
         place: Place | None,
         imported: ImportedKeys | None = None,
+        permit: Permit | None = None,
     ) -> None:
         self.feed = feed
         self.scope = scope
-        self.guarded = False  #: the target may be in use, so neither a snapshot nor a scan may remove its data
+        self.guarded = False  #: the target may be in use, so only the source's stream may change its data
         self.copying = place is None  #: the snapshot is not restored yet
         self.copied = 0
         self.compared = 0
@@ -63,15 +70,16 @@ class ShardImporter:
         self.kept = 0  #: the target's own keys
         self.target = target
         self.whole = False  #: all was copied and compared
-        self._target = Target(target)
+        self._permit = permit or Permit(imported or (AllKeys() if alone else ImportedKeys()), overwrites=True)
+        self._target = Target(target, self._permit)
         self._primary = Primary(feed, access, clustered=scope is not None, scope=scope)
-        self._others: set[Name] = set()  #: the target's earlier keys that the source has not written yet
         self._alone = alone
-        self._imported = imported or (AllKeys() if alone else ImportedKeys())
+        self._imported = self._permit.imported
         self._cutter = Cutter(*place) if place is not None else None
         self._changes: deque[Change] = deque()
         self._under_way: list[Change] = []  #: sent to the target but not confirmed
         self._later: list[Change] = []  #: changes for all nodes, applied after the restore
+        self._postponed: list[Change] = []  #: changes of functions and indexes, applied after the examination
         self._blessings = BlessingCopier()
         self._doubts = Doubts()
         self._watched: dict[Name, int] = {}  #: keys that are being read, with the end of their latest change
@@ -81,6 +89,11 @@ class ShardImporter:
         self._rounds = Rounds()
         self._vectors = VectorUpdates()
         self._scan: KeyScan | None = None  #: while the running round compares all keys
+
+    @property
+    def permit(self) -> Permit:
+        """What may be changed on the target."""
+        return self._permit
 
     @property
     def offset(self) -> int:
@@ -98,7 +111,7 @@ class ShardImporter:
         """The offset and database from which another run can resume, if there is one yet."""
         if self._cutter is None or self.copying or self.feed.snapshot is not None:
             return None
-        waiting = [changes[0].begin for changes in (self._under_way, self._changes) if changes]
+        waiting = [changes[0].begin for changes in (self._under_way, self._postponed, self._changes) if changes]
         return min(self._now(), self._doubts.since or self._now(), *waiting)
 
     async def has(self, offset: int) -> bool:
@@ -133,11 +146,11 @@ class ShardImporter:
                 await self._primary.aclose()
 
     async def _turn(self) -> None:
-        if self.guarded and self.feed.snapshot is not None:  # leave it untaken: the old position is invalid now
+        # The snapshot is left untaken, because the old position is invalid now.
+        if (self.guarded or self._permit.examining) and self.feed.snapshot is not None:
             raise Failure(
                 f"{self.feed.address} cannot resume from the saved position, and a full copy would overwrite the "
-                "target's data, and delete keys that the source lacks. If the target is not in use yet, run the "
-                "import again with --replace"
+                "target's data, and delete keys that the source lacks. " + REPLACE_ADVICE
             )
         snapshot = self.feed.take_snapshot()
         if snapshot is not None:
@@ -148,11 +161,13 @@ class ShardImporter:
             await trio.sleep(PAUSE / 4)
             return
         if self._resumes:
-            if not self._alone:
-                self._others = {name for name in await self._target.names(self.scope) if name not in self._imported}
             self._doubt_until = await self._primary.offset()
             self._resumes = False
         self._pull()
+        if not await self._may_write():
+            await self._examine_on()
+            return
+        await self._apply_postponed()
         await self._advance()
         self.feed.acknowledge(self.offset)
         if self._doubts:
@@ -178,9 +193,9 @@ class ShardImporter:
         self._doubts.clear()
         self._changes.clear()
         self._later.clear()
+        self._postponed.clear()
         self._cutter = None
         before = await self._target.names(self.scope)
-        self._others = {name for name in before if name not in self._imported}
         restores = Restores(snapshot.file, valkey=self._target.servers.valkey)
         parcels: list[RequestBatch] = []
         size = 0
@@ -188,15 +203,13 @@ class ShardImporter:
             if not self._is_in_scope(name):
                 continue
             before.discard(name)
-            self._others.discard(name)
-            parcels.append(RequestBatch(key_slot(name[1]), [(name[0], request)]))
+            parcels.append(RequestBatch(key_slot(name[1]), [(name[0], request)], names=[name]))
             size += len(request[3])
             if len(parcels) >= PORTION or size >= PORTION_BYTES:
                 await self._restore(parcels, snapshot, restores)
                 parcels, size = [], 0
         await self._restore(parcels, snapshot, restores)
-        for name in before - self._others:  # left by an earlier copy, and since deleted on the source
-            self._doubts.add(name, (snapshot.offset, restores.selected))
+        self._doubt_imported(before, (snapshot.offset, restores.selected))  # left by an earlier copy
         for code in restores.libraries:
             await self._target.everywhere((0, [b"FUNCTION", b"LOAD", b"REPLACE", code]))
         for request in requests_for(restores.module_data, replace=False):
@@ -207,7 +220,6 @@ class ShardImporter:
 
     async def _restore(self, parcels: list[RequestBatch], snapshot: Snapshot, restores: Restores) -> None:
         """Send the snapshot's keys. Keys that the stream changes meanwhile are in doubt."""
-        self._imported.add((database, words[1]) for parcel in parcels for database, words in parcel.steps)
         await self._target.send_with_retries(parcels)
         self.copied += len(parcels)
         if self._cutter is None:
@@ -267,10 +279,10 @@ class ShardImporter:
 
     def _is_known(self, change: Change) -> bool:
         """Whether a change's keys are up to date on the target, and all on one node."""
-        if change.end <= self._doubt_until:
+        if change.end <= self._doubt_until or self._permit.examining:
             return False
         for name in change.names:
-            if name in self._doubts or name in self._others or not self._is_in_scope(name):
+            if name in self._doubts or not self._is_in_scope(name):
                 return False
         if not self._target.servers.clustered or len(change.names) == 1:
             return True
@@ -281,6 +293,7 @@ class ShardImporter:
         for step in change.steps:
             for name in filter(self._is_in_scope, written_by(step)):
                 self._doubts.add(name, change.begin)
+                self._rounds.changed.add(name)
                 if not self._imported.is_complete:
                     self._imported.add([name])
 
@@ -289,9 +302,8 @@ class ShardImporter:
         doubt."""
         if not changes:
             return
-        self._imported.add(name for change in changes for name in change.names)
         parcels = [batch_of(change) for change in changes]
-        answers = await self._target.servers.send(parcels)
+        answers = await self._target.gate.send(parcels) if await self._may_write() else [OWN_DATA] * len(parcels)
         troubled = False
         for change, parcel, answer in zip(changes, parcels, answers, strict=True):
             sound = agrees(parcel, answer)
@@ -304,26 +316,45 @@ class ShardImporter:
 
     async def _apply_keyless(self, change: Change) -> None:
         """Apply a change that is not about individual keys."""
-        for step in change.steps:
+        for database, words in change.steps:
             match change.treatment:
                 case Treatment.EVERYWHERE:
-                    await self._target.everywhere(step)
+                    if may_delete_documents(words):
+                        names = list(await self._target.names(self.scope))
+                        self._doubt_imported(await self._primary.lacking(names), change.begin)
+                    self._postponed.append(change)
+                    await self._apply_postponed()
                 case Treatment.EMPTIES:
-                    await self._doubt_everything(change)
+                    await self._doubt_everything(change, database if words[0].upper() == b"FLUSHDB" else None)
                 case _:
                     raise UnsupportedChange("the source has swapped two databases (SWAPDB)")
 
-    async def _doubt_everything(self, change: Change) -> None:
-        """After a flush on the source, mark all imported keys as in doubt. Raises UnsupportedChange if they cannot be
-        distinguished from the target's own."""
-        if not self._imported.is_complete:
+    async def _apply_postponed(self) -> None:
+        """Apply the changes of functions and indexes, unless the target may not be written yet."""
+        while self._postponed and await self._may_write():
+            for step in self._postponed[0].steps:
+                await self._target.everywhere(step)
+            del self._postponed[0]
+
+    async def _doubt_everything(self, change: Change, database: int | None) -> None:
+        """After a flush on the source, mark the imported keys of one database or of all as in doubt. Raises
+        UnsupportedChange if they cannot be distinguished from the target's own."""
+        if not (self._imported.is_complete or self._permit.clears):
             raise UnsupportedChange(
-                "the source was flushed, and the target has both its own keys and those of an earlier run, of which "
-                "you must delete the unwanted ones"
+                "the source was flushed, and the keys of an earlier run cannot be told from the target's own, so you "
+                "may have to delete the unwanted ones"
             )
-        for name in await self._target.names(self.scope):
+        names = await self._target.names(self.scope)
+        self._doubt_imported([name for name in names if database in (None, name[0])], change.begin)
+
+    def _doubt_imported(self, names: Collection[Name], place: Place) -> None:
+        """Mark those of the target's keys as in doubt that may be deleted if the source lacks them."""
+        if self._permit.clears:
+            self._imported.add(names)
+        for name in names:
             if name in self._imported:
-                self._doubts.add(name, change.begin)
+                self._doubts.add(name, place)
+                self._rounds.changed.add(name)
 
     # ---- keys in doubt
 
@@ -337,9 +368,6 @@ class ShardImporter:
         changed, self._watched = self._watched, {}
         values = {name: value for name, (value, offset) in read.items() if changed[name] <= offset}
         self._adjust_batch(values)
-        self._imported.add(name for name, value in values.items() if value is not None)
-        for name in [name for name in values if name not in self._imported]:  # only the target may have it
-            self._settle(name, values.pop(name))
         return values
 
     async def _reach(self, history: str, offset: int) -> None:
@@ -355,6 +383,10 @@ class ShardImporter:
     async def _recopy(self) -> None:
         """Copy some of the keys in doubt from the source, and compare them. Raises Failure if one still differs."""
         values = await self._read(self._doubts.first(self._at_once))
+        for name in [name for name, value in values.items() if value is None and name not in self._imported]:
+            self._settle(name, values.pop(name))  # If the target has it, it is the target's own.
+        if not await self._may_write():
+            return
         await refuse_losing_rules(values, self._primary, self.target)
         written = await self._target.write(values)
         await self._blessings.copy(written, self._primary, self._target)
@@ -371,8 +403,8 @@ class ShardImporter:
         """Record that the target has a key as it should."""
         if name in self._doubts:
             self._doubts.settle(name)
-        if value is not None:
-            self._others.discard(name)
+        if value is None:
+            self._imported.discard(name)
         self._vectors.note_value(name, value)
         self._rounds.settle(name, exists=value is not None)
 
@@ -397,13 +429,17 @@ class ShardImporter:
             if names := rounds.first(self._at_once, skipped=self._doubts):
                 await self._compare(names)
         elif self._scan is not None and not self._scan.is_done:
-            await self._scan.step(rounds)
+            await self._scan_on(self._scan)
         else:
             await self._primary.confirm_slots()
             if await self._target.confirm():
                 rounds.finish(trio.current_time())
                 self.kept = self._scan.kept if self._scan else self.kept
                 self.whole, self._scan = True, None
+
+    async def _scan_on(self, scan: KeyScan) -> None:
+        scan.takes_own_keys = self._permit.clears or (self._alone and self._is_strict)
+        await scan.step(self._rounds)
 
     async def _begin_round(self) -> None:
         began, history = trio.current_time(), self.feed.history
@@ -425,19 +461,90 @@ class ShardImporter:
         """Compare source and target at the same stream position. Raises SourceChanged."""
         values = await self._read(names)
         found = await self._target.read([name for name in values if name not in self._doubts])
-        await self._blessings.copy(found, self._primary, self._target)
-        now = time() * 1000
+        now, equal = time() * 1000, {}
         for name, there in found.items():
             value = values[name]
             self.compared += 1
             if equal_at(now, value, there):
+                equal[name] = value
+            elif self._must_copy(name, value, expires_soon=equal_at(now + SOON, value, there)):
+                self._doubts.add(name, self._now())
+            else:
                 self._settle(name, value)
-                continue
-            if not equal_at(now + SOON, value, there):
-                self.differed += 1
-                if value is None and self.guarded and self._alone and self._rounds.is_unexplained(name):
-                    raise Failure(
-                        f"the target has the key {shown(name)}, which the source lacks. If the target is not in use "
-                        "yet, run the import again with --replace, which deletes such keys"
-                    )
-            self._doubts.add(name, self._now())
+        self._permit.matches += sum(value is not None for value in equal.values())
+        self._imported.add(name for name, value in equal.items() if value is not None)
+        for name, value in equal.items():
+            self._settle(name, value)
+        if await self._may_write():
+            await self._blessings.copy(equal, self._primary, self._target)
+
+    @property
+    def _is_strict(self) -> bool:
+        """Whether a difference may be the work of the target's clients."""
+        return self.guarded or bool(self._permit.examining)
+
+    def _must_copy(self, name: Name, value: Value | None, *, expires_soon: bool) -> bool:
+        """Whether a key that differs gets the source's ``value``. Raises Failure if that may undo a client's write."""
+        is_unexplained = self._is_strict and self._rounds.is_unexplained(name)
+        if expires_soon:  # The clocks may differ.
+            return not is_unexplained
+        self.differed += 1
+        if is_unexplained:
+            how = "the target has {}, which the source lacks" if value is None else "{} differs on the target"
+            raise Failure(
+                f"{how.format(described(name))}, and the source's writes do not explain that. A client may have "
+                f"written there, or it may be another server. {REPLACE_ADVICE}, which undoes such writes"
+            )
+        is_lost_deletion = not self._rounds.is_streamed(name) and self._imported.has_written(name)
+        if value is None and (self._permit.clears or is_lost_deletion):
+            self._imported.add([name])
+        return True
+
+    # ---- the examination
+
+    def examine_first(self) -> None:
+        """Let no shard write until this one has compared all keys that the source's stream has left alone."""
+        self._permit.examining.add(self)
+        self._compare_all_again()
+
+    async def _may_write(self) -> bool:
+        """A target that is not recognized, as after a restart, must first show by its keys that it is the same."""
+        if not (self._permit.examining or self.copying) and await self._target.gate.recognizes() is False:
+            self._permit.matches = 0
+            self.examine_first()
+        return not self._permit.examining
+
+    async def _examine_on(self) -> None:
+        """Take the next step of the round that writes nothing. Raises SourceChanged and Failure."""
+        await self._advance()
+        self.feed.acknowledge(self.offset)
+        rounds, scan = self._rounds, self._scan
+        if self not in self._permit.examining:
+            await self.feed.more(POLL_SECONDS)
+        elif scan is None:
+            await self._begin_round()
+        elif self._target.distrusted or scan.history != self.feed.history:
+            self._compare_all_again()
+        elif names := rounds.first(self._at_once, skipped=()):
+            for name in filter(self._doubts.__contains__, names):
+                del rounds.left[name]
+            if names := [name for name in names if name not in self._doubts]:
+                await self._compare(names)
+        elif not scan.is_done:
+            await self._scan_on(scan)
+        else:
+            await self._end_examination()
+        self._primary.note_progress()
+
+    async def _end_examination(self) -> None:
+        """The round goes on with the keys in doubt."""
+        if not await self._target.confirm():
+            return
+        if self._permit.examining == {self}:
+            known = await self._target.gate.recognizes(adopt=self._permit.matches > 0)
+            if known is None:
+                return
+            if not known:
+                raise Failure(f"nothing shows that this import has written to {self.target.address}. {REPLACE_ADVICE}")
+        self._rounds.add(self._doubts, only_on_target=False)
+        self._permit.examining.remove(self)

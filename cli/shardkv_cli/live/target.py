@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
-from typing import Final
 
 import trio
 
@@ -13,14 +11,14 @@ from shardkv.keyspace.slots import key_slot
 from ..address import Address
 from ..cluster.view import SLOTS, parse_info, parse_nodes
 from ..exits import Failure
-from .changes import Name, Step
+from ..server_texts import Error, says
+from .changes import LIBRARIES, Name, Step
+from .definitions import batches_of, deleting, flushes_functions
 from .feed import PATIENCE, PAUSE
+from .gate import OWN_DATA, Gate, Permit
 from .reading import Value, repacked, steps_for, values_in
-from .sending import with_replace, writing
+from .sending import writing
 from .servers import Answer, RequestBatch, Servers, error_in, is_temporary, text_of
-
-#: The errors of a change that arrives again, from another shard of the source or after an interruption.
-_REPEATED: Final = re.compile("ibrary not found|Unknown index name|Alias already exists")
 
 
 def _about_key(step: Step) -> str:
@@ -34,8 +32,10 @@ def _about_key(step: Step) -> str:
 class Target:
     """``distrusted``: a node has failed, and may have lost acknowledged writes."""
 
-    def __init__(self, servers: Servers) -> None:
+    def __init__(self, servers: Servers, permit: Permit | None = None) -> None:
         self.servers = servers
+        self.permit = permit or Permit()
+        self.gate = Gate(servers, self.permit)
         self.distrusted = False
         self._trouble_since: float | None = None
         self._unscanned_since: float | None = None  #: when the first scan failed since one was complete
@@ -47,10 +47,11 @@ class Target:
         self.distrusted = True
         await self.servers.refresh_topology()
 
-    async def send_with_retries(self, parcels: Sequence[RequestBatch]) -> None:
-        """Retry idempotent requests until they succeed. Raises Failure on a permanent error."""
+    async def send_with_retries(self, parcels: Sequence[RequestBatch], *, whole: bool = True) -> None:
+        """Retry idempotent changes until they succeed. ``whole`` is as for ``Gate.send``. Raises Failure on a permanent
+        error."""
         while parcels:
-            answers = await self.servers.send(parcels)
+            answers = [[] if answer is OWN_DATA else answer for answer in await self.gate.send(parcels, whole=whole)]
             await self.back_off(parcels, answers)
             parcels = [parcel for parcel, answer in zip(parcels, answers, strict=True) if error_in(answer)]
 
@@ -74,16 +75,18 @@ class Target:
         await self.servers.refresh_topology()
 
     async def everywhere(self, step: Step) -> None:
-        """Send a change of functions or of search indexes to every primary."""
-        if step[1][0].upper() == b"FUNCTION":
-            step = step[0], with_replace(step[1])
-        while True:
-            answers = await self.servers.everywhere([step])
-            wrong = [answer for answer in answers if error_in(answer) and not _REPEATED.search(error_in(answer))]
-            if not wrong:
-                self._trouble_since = None
-                return
-            await self._tolerate(wrong[0], step)
+        """Send a change of functions or of search indexes to every primary. Raises Failure and UnsupportedChange."""
+        parcels = batches_of(step)
+        if flushes_functions(step[1]):
+            while not isinstance(listed := await self.gate.definitions(LIBRARIES), set):
+                await self._tolerate(listed, step)
+            parcels[:0] = deleting(name for name in listed if (LIBRARIES, name) in self.permit.imported)
+        for parcel in parcels:
+            words = parcel.steps[0][1]
+            if words[:2] == [b"FUNCTION", b"DELETE"]:
+                self.permit.deleted_libraries.add(words[2])
+            # An index that the target has already stays as it is, and remains its own.
+            await self.send_with_retries([parcel], whole=words[0].upper() != b"FT._CREATEIFNX")
 
     async def read(self, names: Sequence[Name]) -> dict[Name, Value | None]:
         """The values of keys, without those that cannot be read just now. Raises Failure."""
@@ -93,17 +96,18 @@ class Target:
     async def write(self, values: Mapping[Name, Value | None]) -> dict[Name, Value | None]:
         """Set or delete keys, and ``read`` them back. Raises Failure."""
         parcels = [
-            RequestBatch(key_slot(name[1]), [writing(name, value), *steps_for([name])])
+            RequestBatch(key_slot(name[1]), [writing(name, value), *steps_for([name])], names=[name])
             for name, value in values.items()
         ]
-        answers = await self.servers.send(parcels)
+        answers = await self.gate.send(parcels, whole=True)
         older = []  # the values that the target needs in an older format
         for at, (name, value) in enumerate(values.items()):
-            if value is not None and error_in(answers[at]).startswith("ERR DUMP payload version"):
+            if value is not None and says(error_in(answers[at]), Error.NEWER_PAYLOAD):
                 payload = repacked(value.payload, valkey=self.servers.valkey)
                 parcels[at].steps[0] = writing(name, value._replace(payload=payload))
                 older.append(at)
-        for at, answer in zip(older, await self.servers.send([parcels[at] for at in older]), strict=True):
+        again = await self.gate.send([parcels[at] for at in older]) if older else []
+        for at, answer in zip(older, again, strict=True):
             answers[at] = answer
         return await self._values(list(values), parcels, answers)
 

@@ -109,8 +109,15 @@ def test_expiry_times_groups_and_functions_are_compared(old: Server, new: Server
     send(old, f"SET s 1 PXAT {FAR}; HSET h f 1; HPEXPIREAT h {FAR} FIELDS 1 f; XADD x 1 a 1; XGROUP CREATE x g 0")
     ask(old, "FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 1 end)")
     succeeds(run("--wait"))
-    send(new, f"PEXPIREAT s {FAR + 1}; HPEXPIREAT h {FAR + 1} FIELDS 1 f; XGROUP SETID x g $; FUNCTION FLUSH")
-    succeeds(run("--wait"))
+    for change in (
+        f"PEXPIREAT s {FAR + 1}",
+        f"HPEXPIREAT h {FAR + 1} FIELDS 1 f",
+        "XGROUP SETID x g $",
+        "FUNCTION FLUSH",
+    ):
+        send(new, change)
+        assert "differs on the target" in fails(run("--wait"))
+        succeeds(run("--wait", "--replace"))
     assert_equal(data_of([old]), data_of([new]))
     assert ask(new, "FCALL", "f", 0) == 1
 
@@ -124,7 +131,7 @@ def test_the_pause_compares_the_last_writes_and_no_other_keys(
 
     ask(old, "MSET", "counter", 1, "moved", 1, *range(2000))
     before_the_pause(monkeypatch, diverge)
-    succeeds(run("--hold", "60"))
+    succeeds(run("--hold", "60", "--replace"))
     assert int(ask(old, "INFO", "commandstats").partition(b"cmdstat_dump:calls=")[2].partition(b",")[0]) < 20
     assert_equal(data_of([old]), data_of([new]))
 
