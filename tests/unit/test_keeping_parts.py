@@ -240,6 +240,16 @@ def test_a_start_that_failed_halfway_starts_over(tmp_path: Path) -> None:
     assert plan().newborn is not None
 
 
+def test_the_cluster_files_of_nodes_that_have_run_are_kept(tmp_path: Path) -> None:
+    plan = partial(plan_home, Shape(3, 1, 0), 7000, tmp_path, [], ["shardkv-node"], joins=False)
+    create_files(plan().plan, plan(), Access(), None)
+    files = [tmp_path / "7000" / name for name in ("nodes.conf", "nodes.conf.shared")]
+    for file in files:
+        file.write_text("the node's own")
+    create_files(plan().plan, plan(), Access(), None)
+    assert {file.read_text() for file in files} == {"the node's own"}
+
+
 def test_an_unusable_folder_is_reported_in_one_line(tmp_path: Path) -> None:
     done = CliRunner().invoke(up, ["--dir", str(tmp_path / ("x" * 300)), "--port", str(free_run_of_ports(6))])
     assert done.exit_code == 1

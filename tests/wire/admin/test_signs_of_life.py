@@ -1,0 +1,73 @@
+"""A survey keeps why a node did not answer."""
+
+from __future__ import annotations
+
+import socket
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+import trio
+from shardkv_cli.access import Access
+from shardkv_cli.address import Address
+from shardkv_cli.client import connect
+from shardkv_cli.cluster.survey import SignOfLife, _sign_of_life, survey
+from shardkv_cli.exits import Failure
+
+from shardkv.cluster.phases import ReasonCode
+from tests.support.any_cluster import ask
+from tests.support.certificates import Authority
+from tests.support.ports import free_port
+from tests.support.processes import Node, wait_for
+
+pytestmark = pytest.mark.wire
+
+
+def test_a_node_is_silent_only_once_its_port_is_closed(cluster_nodes) -> None:
+    first, second = cluster_nodes(2)
+    ask(first, "CLUSTER", "MEET", second.host, second.port)
+    wait_for(lambda: b"handshake" not in ask(first, "CLUSTER", "NODES"), 60)
+
+    def report():
+        seen = trio.run(survey, Address(first.host, first.port), Access(timeout=60))
+        return next(node for node in seen.nodes if node.address.port == second.port)
+
+    assert report().not_ready_code is ReasonCode.NOT_JOINED
+    ask(second, "CONFIG", "SET", "requirepass", "another")
+    assert (report().sign_of_life, report().is_silent) == (SignOfLife.ERROR_REPLY, False)
+    second.kill()
+    assert report().is_silent
+
+
+def failure_at(port: int, access: Access) -> Failure:
+    async def ping() -> None:
+        async with connect(Address("127.0.0.1", port), access) as client:
+            await client.ask("PING")
+
+    with pytest.raises(Failure) as raised:
+        trio.run(ping)
+    return raised.value
+
+
+def test_a_port_that_accepts_and_stays_silent_is_a_sign_of_life(tmp_path: Path) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as frozen:
+        for tls in (None, Authority(tmp_path).client()):
+            port, access = frozen.getsockname()[1], Access(timeout=0.1, tls=tls)
+            wait_for(lambda port=port, access=access: _sign_of_life(failure_at(port, access)) is SignOfLife.CONNECTION)
+
+
+def test_an_expired_certificate_is_named_and_a_restart_renews_it(tmp_path: Path) -> None:
+    authority, port = Authority(tmp_path), free_port()
+    options, access = authority.options(tls_port=port), Access(timeout=60, tls=authority.client())
+    authority.issue("node", not_after=datetime(2020, 1, 1, tzinfo=UTC))
+    with Node(save="", **options) as node:
+        failure = failure_at(port, access)
+        assert _sign_of_life(failure) is SignOfLife.EXPIRED_CERTIFICATE
+        assert "certificate has expired; renew" in failure.message
+        authority.issue("node")
+        node.restart()
+        (tmp_path / "other").mkdir()
+        stranger = Access(timeout=60, tls=Authority(tmp_path / "other").client())
+        assert _sign_of_life(failure_at(port, stranger)) is SignOfLife.TLS_FAILURE
+        with pytest.raises(Failure, match="cluster support disabled"):  # It has got through.
+            trio.run(survey, Address(node.host, port), access)
