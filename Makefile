@@ -199,6 +199,7 @@ faults: servers ## crash tests of file operations, and lost writes compared with
 	$(BIN)/python -m tests.faults.three_hosts
 	$(BIN)/python -m tests.faults.sharded_life
 	$(BIN)/python -m tests.faults.histories
+	$(BIN)/python -m tests.faults.operator
 
 .PHONY: bench
 bench: servers $(VENV)/.group-bench ## CPU time, memory and latency beside Redis; fails if a figure has become worse
