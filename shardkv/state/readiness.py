@@ -80,6 +80,7 @@ class Readiness:
         self.snapshots = SnapshotState()
         self.aof = AofState()
         self.disk_fault: str | None = None  #: the error for writes while persistence fails
+        self.nodes_conf_error = ""  #: why nodes.conf cannot be written
         self.busy: ReplyError | None = None  #: the error for other clients while a script exceeds its time limit
         self.pausing = Pause()
         self.on_unpause: Callable[[], None] = lambda: None  #: called when the last pause ends

@@ -13,6 +13,7 @@ from shardkv_cli.access import Access
 from shardkv_cli.address import Address
 from shardkv_cli.admin import main
 from shardkv_cli.cluster import change_options, definitions, fix, forming, members, recover
+from shardkv_cli.cluster.backup import heads_of
 from shardkv_cli.cluster.change_options import if_unfinished
 from shardkv_cli.cluster.check import document, examine, single_copies, summary
 from shardkv_cli.cluster.copies import why_irreplaceable
@@ -130,6 +131,7 @@ def test_an_expired_certificate_has_its_own_advice():
         ([agreed(SHARD)], "z", "all nodes of the cluster answer"),
         ([without(SHARD, "b1 c1", flags=())], "bc", "does not count node b1 of b as failed"),
         ([without(but(SHARD, "a1", phase="loading"), "b1 c1")], "bc", "a:1 is loading its data"),
+        ([without(but(SHARD, "a1", nodes_conf_error="full"), "b1 c1")], "bc", "cannot write its nodes.conf: full"),
         ([without(TWO_SHARDS, "c1 d1")], "cd", "1 shard(s) have no copy left"),
         ([without(cluster("a1 b1 b2"), names) for names in ("b1", "b1 b2")], "b", "since the plan was made"),
     ],
@@ -251,6 +253,11 @@ def test_only_an_empty_node_joins(monkeypatch, facts, refusal):
         trio.run(forming.examine_one, PLACE, Access())
 
 
+def test_no_backup_is_made_without_a_silent_owner():
+    with pytest.raises(Failure, match="unreachable primaries: c:1"):
+        heads_of(without(TWO_SHARDS, "c1"))
+
+
 # Other advice
 
 
@@ -260,6 +267,12 @@ def test_two_sides_with_keys_in_the_same_slots_are_not_introduced():
     assert "CLUSTER MEET" in said(but(seen, "b1", view=alone, keys=1))
     text = said(but(but(seen, "b1", view=alone, keys=1), "a1", keys=1))
     assert ("The cluster is split" in text, "MEET" in text) == (True, False)
+
+
+def test_a_full_disk_is_named_before_the_recovery_that_it_would_stop():
+    lines = said(without(but(SHARD, "a1", nodes_conf_error="No space left"), "b1 c1")).splitlines()
+    assert lines[1] == "Cause: the host a (1 node) cannot write to disk: No space left."
+    assert lines[2].endswith("Then check again.")
 
 
 def test_an_empty_node_is_not_advised_to_take_all_slots():

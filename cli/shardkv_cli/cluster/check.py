@@ -148,7 +148,7 @@ def unlinked(seen: Survey) -> Iterator[Finding]:
 
 
 def not_ready(seen: Survey) -> Iterator[Finding]:
-    """Primaries that refuse reads or writes, and nodes that are stopping, for the reason that they give."""
+    """Primaries that refuse reads or writes, and nodes that are stopping or cannot write their nodes.conf."""
     for node in seen.nodes:
         place, kind = (str(node.address),), "durability" if node.durability == "refusing" else "not-ready"
         if node.not_ready and (node.line.slots or node.is_unconfirmed or node.phase == "stopping"):
@@ -157,6 +157,8 @@ def not_ready(seen: Survey) -> Iterator[Finding]:
             yield Finding(kind, f"{node.address} refuses reads and writes: durability quorum cannot be met now", place)
         elif node.line.slots and node.write_refusal:
             yield Finding("refuses-writes", f"{node.address} refuses writes: {node.write_refusal}", place)
+        if node.nodes_conf_error:
+            yield Finding("not-ready", f"{node.address} cannot write its nodes.conf: {node.nodes_conf_error}", place)
 
 
 def stuck_transactions(seen: Survey) -> Iterator[Finding]:

@@ -39,7 +39,7 @@ def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
         ]
 
     causes, silent = [], [node for node in lost_nodes(seen) if not node.has_disk_fault]
-    faulty = [node for node in seen.nodes if node.has_disk_fault]
+    faulty = [node for node in seen.nodes if node.has_disk_fault or node.nodes_conf_error]
     lost = [node for node in silent if _is_missed(seen, node) and not may_run(seen, node)]
     hidden = [node for node in silent if node not in lost]
     for sign in dict.fromkeys(node.sign_of_life for node in hidden):
@@ -47,6 +47,10 @@ def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
         lines = [f"this tool cannot ask {_named(seen, nodes)}, which may be running.", str(nodes[0].failure)]
         # Nodes that refuse this tool often refuse their peers too.
         causes.append(Cause(lines, [how_to_reach(nodes[0])], symptoms(_OUTAGE if sign else {"unreachable"})))
+    if faulty:  # A node that cannot write cannot take part in a recovery either.
+        error = faulty[0].nodes_conf_error or disk_error_in(faulty[0].not_ready)
+        text = f"{_named(seen, faulty)} cannot write to disk: {error}."
+        causes.append(Cause([text], _advice_for_disks(seen, faulty), symptoms(_OUTAGE)))
     if lost:
         causes.append(Cause([_describe_loss(seen, lost)], _advice_for_loss(seen, lost), symptoms(_OUTAGE)))
     # A node that cannot write its nodes.conf falls silent on the bus.
@@ -58,10 +62,6 @@ def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
             waiting_command(seen.asked),
         ]
         causes.append(Cause([text], advice, symptoms(_OUTAGE)))
-    if faulty:
-        error = disk_error_in(faulty[0].not_ready)
-        text = f"{_named(seen, faulty)} cannot write to disk: {error}."
-        causes.append(Cause([text], _advice_for_disks(seen, faulty), symptoms(_OUTAGE)))
     if causes:
         return causes
     alone = {str(shard[0].address) for shard in seen.live_shards() if len(shard) <= shard[0].min_replicas}
@@ -166,6 +166,8 @@ def _advice_for_disks(seen: Survey, faulty: Sequence[NodeReport]) -> list[str]:
     first = "make room on that disk or repair it, but delete nothing in appendonlydir."
     if saves := [redis_cli_command(node.address, "BGSAVE") for node in faulty if node.save_failed]:
         return [f"{first} Then save:", "; ".join(saves)]
+    if any(not node.has_disk_fault for node in lost_nodes(seen)):  # The cluster does not become healthy by waiting.
+        return [f"{first} Then check again."]
     return [f"{first} Then wait:", waiting_command(seen.asked)]
 
 

@@ -80,6 +80,8 @@ def obstacles(seen: Survey) -> Iterator[str]:
         if not voters and node.line.connected and not any(suspects(other, node) for other in survivors):
             yield f"no node counts {node.address} as failed"
     for node in survivors:
+        if node.nodes_conf_error:
+            yield f"{node.address} cannot write its nodes.conf: {node.nodes_conf_error}"
         if node.phase == "loading":
             yield f"{node.address} is loading its data"
         if node.own is not None and (node.own.primary, node.own.slots) != (node.line.primary, node.line.slots):

@@ -186,6 +186,8 @@ def _for_transaction(seen: Survey, node: NodeReport) -> Advice:
 def _for_refusal(seen: Survey, node: NodeReport) -> Advice:
     if node.phase in ("loading", "stopping"):
         return _wait(seen, f"Let {node.address} finish {node.phase}, and start it if it ends.")
+    if node.nodes_conf_error and not node.has_disk_fault:
+        return _wait(seen, f"Make room on the disk of {node.address}, or repair it.")
     if node.has_disk_fault:
         save = redis_cli_command(node.address, "BGSAVE")
         return Advice(f"Make room on the disk of {node.address}, or repair it. Then save", save)

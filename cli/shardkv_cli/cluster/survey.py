@@ -108,6 +108,7 @@ class NodeReport:
     not_ready_code: ReasonCode = ReasonCode.NONE
     not_ready_nodes: tuple[str, ...] = ()  #: the ids that its reason is about
     ip: str = ""  #: the IP address at which it has answered, also if ``address`` has a host name
+    nodes_conf_error: str = ""  #: why it cannot write its nodes.conf; versions before 0.10.0 do not say
 
     @property
     def lacks_replicas(self) -> bool:
@@ -300,6 +301,7 @@ async def survey(address: Address, access: Access) -> Survey:
                     given_up=frozenset(_listed(facts, "shardkv_given_up_nodes")),
                     has_rolled_back_primary="shardkv_primary_rolled_back" in facts,
                     refuses_full_sync="shardkv_refuses_full_sync" in facts,
+                    nodes_conf_error=facts.get("shardkv_nodes_conf_error", ""),
                     is_replaced="shardkv_replaced_primary" in facts,
                     replaced_data=_listed(facts, "shardkv_replaced_data"),
                 )

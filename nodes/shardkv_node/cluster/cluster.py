@@ -112,7 +112,7 @@ class ClusterNode:
         self.bus: Bus
         self.driver: ClusterDriver
         self.hidden: HiddenSlots
-        self._file = NodesFile(self._path, log, self._on_persisted, reactor)
+        self._file = NodesFile(self._path, log, self._on_persisted, reactor, self._note_file_error)
         self._awaiting: list[Callable[[], None]] = []
         self._taking: list[tuple[int, Callable[[], None]]] = []  #: see ``when_taken``
         self._routed: ClusterView | None = None
@@ -563,6 +563,9 @@ class ClusterNode:
     def view(self) -> ClusterView:
         """See ``ClusterPort``."""
         return self.machine.view if self.driver.persisted else self.driver.routed or self.machine.view
+
+    def _note_file_error(self, error: str) -> None:
+        self._engine.readiness.nodes_conf_error = error
 
     @property
     def persisted(self) -> bool:

@@ -54,9 +54,16 @@ class NodesFile:
     """Implements ``driver.Records``. Views are numbered in the order in which they are to be written."""
 
     def __init__(
-        self, path: Path, log: Callable[[str, str], None], on_written: Callable[[], None], reactor: Reactor
+        self,
+        path: Path,
+        log: Callable[[str, str], None],
+        on_written: Callable[[], None],
+        reactor: Reactor,
+        on_error: Callable[[str], None] = lambda error: None,
     ) -> None:
-        """``on_written`` is called whenever ``written`` has grown."""
+        """``on_written`` is called whenever ``written`` has grown. ``on_error`` gets each new write error, and an empty
+        string when writes work again. Any thread may call it."""
+        self._on_error = on_error
         self._path = path
         self._log = log
         self._on_written = on_written
@@ -197,6 +204,7 @@ class NodesFile:
                 return False
             if self._refused:
                 self._refused = ""
+                self._on_error("")
                 self._log("warning", f"The cluster config file {self._path} can be updated again.")
             self._stored = number
             return True
@@ -212,4 +220,5 @@ class NodesFile:
     def _warn(self, reason: str) -> None:
         if self._refused != reason:
             self._refused = reason
+            self._on_error(reason)
             self._log("warning", f"Can't update cluster config file {self._path}, trying again: {reason}")

@@ -1,7 +1,8 @@
-"""A survey keeps why a node did not answer."""
+"""A survey keeps why a node did not answer, and what a node says of its own trouble."""
 
 from __future__ import annotations
 
+import resource
 import socket
 from datetime import UTC, datetime
 from pathlib import Path
@@ -37,6 +38,20 @@ def test_a_node_is_silent_only_once_its_port_is_closed(cluster_nodes) -> None:
     assert (report().sign_of_life, report().is_silent) == (SignOfLife.ERROR_REPLY, False)
     second.kill()
     assert report().is_silent
+
+
+def test_a_node_tells_that_it_cannot_write_its_nodes_conf(cluster_nodes) -> None:
+    [node] = cluster_nodes(1)
+
+    def error() -> str:
+        return trio.run(survey, Address(node.host, node.port), Access(timeout=60)).nodes[0].nodes_conf_error
+
+    resource.prlimit(node.pid, resource.RLIMIT_FSIZE, (0, resource.RLIM_INFINITY))
+    with node.client() as client:
+        client.send("CLUSTER", "ADDSLOTS", 0)
+        wait_for(lambda: error() == "File too large", 60)
+        resource.prlimit(node.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
+        wait_for(lambda: not error(), 60)
 
 
 def failure_at(port: int, access: Access) -> Failure:

@@ -258,6 +258,7 @@ def _stale_files(ctx: Context, machine: ClusterMachine) -> Fields:
     view, replication = machine.view, ctx.replication
     fields: dict[str, str | int] = {
         "shardkv_given_up_nodes": ",".join(sorted(view.given_up)),
+        "shardkv_nodes_conf_error": ctx.readiness.nodes_conf_error,
         "shardkv_primary_rolled_back": int(machine.has_rolled_back_primary),
         "shardkv_refuses_full_sync": int(bool(replication.sync_refusal)),
         "shardkv_replaced_primary": int(view.me.is_primary and view.is_replaced(view.me)),
