@@ -67,6 +67,7 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
             replace=replace,
             fills_empty=replace or not plan.position.followed,
             servers=set(plan.position.servers),
+            uncompared=frozenset(plan.position.uncompared),
         )
         carriers = await _importers(plan, outside, access, permit)
         following = Following(carriers, outside, plan.position, path, display.update)

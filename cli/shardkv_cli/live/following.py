@@ -19,6 +19,7 @@ from ..client import connect
 from ..exits import Failure
 from ..waiting import until
 from .functions import match_functions
+from .imported_keys import fingerprint
 from .pausing import pausing
 from .position import Part, Position, write_position
 from .reading import place_in
@@ -119,10 +120,7 @@ class Following:
                 nursery.start_soon(self._save_on)
                 nursery.start_soon(self._stop_on_signal, nursery.cancel_scope)
                 standing = await self._until(lambda seen: seen.in_step)
-                self.position = replace(self.position, followed=True)
-                for gauge in self._gauges:
-                    gauge.carrier.guarded = True
-                    gauge.carrier.permit.clears = gauge.carrier.permit.fills_empty = False
+                self._note_caught_up()
                 in_step(standing)
                 if hold is not None:
                     await self._hold(hold)
@@ -135,7 +133,16 @@ class Following:
                         await self._verify()
                 nursery.cancel_scope.cancel()
             finally:
+                uncompared = {fingerprint(name) for gauge in self._gauges for name in gauge.carrier.uncompared}
+                self.position = replace(self.position, uncompared=tuple(uncompared.union(self.position.uncompared)))
                 self.save()
+
+    def _note_caught_up(self) -> None:
+        """From now on, clients may be using the target."""
+        self.position = replace(self.position, followed=True, uncompared=())
+        for gauge in self._gauges:
+            permit, gauge.carrier.guarded = gauge.carrier.permit, True
+            permit.clears, permit.fills_empty, permit.uncompared = False, False, frozenset()
 
     async def _stop_on_signal(self, scope: trio.CancelScope) -> None:
         """Stop gracefully on a signal, so that the position is saved. A second signal skips the last comparison."""

@@ -36,6 +36,8 @@ class Permit:
     replace: bool = False  #: this run has --replace
     fills_empty: bool = True  #: a server that has restarted without keys may be filled again
     servers: set[str] = field(default_factory=set)  #: the ids by which it knows the target; see ``ids_of``
+    #: The fingerprints of the keys that the last run changed and did not compare. Some types change at random.
+    uncompared: frozenset[str] = frozenset()
     examining: set[object] = field(default_factory=set)  #: the shards that compare before any shard writes
     matches: int = 0  #: the keys that they have found equal
     deleted_libraries: set[bytes] = field(default_factory=set)  #: by the source's stream, in this run

@@ -30,6 +30,11 @@ def _hash(name: Name) -> bytes:
     return blake2b(b"%d %b" % name, digest_size=_HASH_BYTES).digest()
 
 
+def fingerprint(name: Name) -> str:
+    """Stands for a key's name in the position file."""
+    return _hash(name).hex()
+
+
 class ImportedKeys:
     """A set of key names that outlives the process, if it has a ``path``. The methods raise Failure on disk errors."""
 

@@ -29,7 +29,8 @@ class Part:
 @dataclass(frozen=True, slots=True)
 class Position:
     """``alone``: the target was empty when the import began. ``followed``: it has been in sync before, so clients may
-    have switched to it. ``servers``: the ids by which the import knows it, since 0.10.0."""
+    have switched to it. ``servers``: the ids by which the import knows it, since 0.10.0.
+    ``uncompared``: the fingerprints of the keys that the stream had changed since their last comparison."""
 
     source: str
     target: str
@@ -37,6 +38,7 @@ class Position:
     followed: bool
     parts: tuple[Part, ...]
     servers: tuple[str, ...] = ()
+    uncompared: tuple[str, ...] = ()
 
     def part(self, slots: Ranges) -> Part | None:
         """The part for the primary with these slots."""
@@ -62,8 +64,8 @@ def read_position(path: Path, target: Address, members: Sequence[Address] = ()) 
             Part(_ranges(part["slots"]), str(part["history"]), int(part["offset"]), int(part["database"]))
             for part in document.pop("parts")
         ]
-        servers = tuple(map(str, document.pop("servers", ())))
-        position = Position(**document, parts=tuple(parts), servers=servers)
+        servers, uncompared = (tuple(map(str, document.pop(name, ()))) for name in ("servers", "uncompared"))
+        position = Position(**document, parts=tuple(parts), servers=servers, uncompared=uncompared)
     except FileNotFoundError:
         return None
     except OSError as error:

@@ -65,8 +65,13 @@ class Rounds:
         self.changed.discard(name)
         self._streamed.discard(name)
 
+    @property
+    def uncompared(self) -> set[Name]:
+        """The keys that the source's stream has changed since they were last compared."""
+        return self.changed | self._streamed
+
     def is_streamed(self, name: Name) -> bool:
-        """Whether the source's stream has changed a key since it was last compared."""
+        """Whether a key is among the ``uncompared``."""
         return name in self.changed or name in self._streamed
 
     def is_unexplained(self, name: Name) -> bool:

@@ -21,7 +21,7 @@ from .definitions import may_delete_documents
 from .doubts import Doubts
 from .feed import PAUSE, Feed, Snapshot
 from .gate import OWN_DATA, REPLACE_ADVICE, Permit, described
-from .imported_keys import AllKeys, ImportedKeys
+from .imported_keys import AllKeys, ImportedKeys, fingerprint
 from .key_scan import KeyScan
 from .primary import Primary, SourceChanged
 from .reading import Value, equal_at
@@ -100,6 +100,11 @@ class ShardImporter:
         """The target has everything up to here."""
         place = self.place
         return 0 if place is None else place[0]
+
+    @property
+    def uncompared(self) -> set[Name]:
+        """The keys that the source's stream has changed since they were last compared."""
+        return self._rounds.uncompared
 
     @property
     def in_doubt(self) -> int:
@@ -486,6 +491,7 @@ class ShardImporter:
     def _must_copy(self, name: Name, value: Value | None, *, expires_soon: bool) -> bool:
         """Whether a key that differs gets the source's ``value``. Raises Failure if that may undo a client's write."""
         is_unexplained = self._is_strict and self._rounds.is_unexplained(name)
+        is_unexplained = is_unexplained and fingerprint(name) not in self._permit.uncompared
         if expires_soon:  # The clocks may differ.
             return not is_unexplained
         self.differed += 1

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import pytest
 from shardkv_cli.cluster.view import parse_info
-from shardkv_cli.live import imported_keys, plan
+from shardkv_cli.live import imported_keys, plan, rounds
 from shardkv_cli.live.following import Following
 from shardkv_cli.live.imported_keys import ImportedKeys
 from shardkv_cli.live.position import locked
+from shardkv_cli.waiting import until
 
 from tests.properties.test_backup import library
 from tests.support.any_cluster import any_cluster, ask
@@ -203,3 +205,23 @@ def test_two_imports_do_not_share_a_position_file(run: Import, tmp_path: Path) -
     assert "another import uses" in fails(run("--wait"))
     lock.release()
     succeeds(run("--wait"))
+
+
+def test_a_change_that_the_last_run_did_not_compare_explains_a_difference(
+    old: Server, new: Server, run: Import, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A command such as TOPK.ADD can have another result on each server."""
+
+    async def end_without_comparing(following: Following) -> None:
+        send(old, "INCR counter")
+        offset = int(parse_info(ask(old, "INFO").decode())["master_repl_offset"])
+        await until("the target has the change", partial(following._gauges[0].carrier.has, offset))
+
+    send(old, "SET counter 1")
+    monkeypatch.setattr(rounds, "REST_SECONDS", 10**6)
+    monkeypatch.setattr(Following, "_verify", end_without_comparing)
+    assert "interrupted" in fails(run("--wait"))
+    monkeypatch.undo()
+    send(new, "SET counter 7")
+    succeeds(run("--wait"))
+    assert ask(new, "GET", "counter") == b"2"
