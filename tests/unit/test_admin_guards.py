@@ -53,7 +53,9 @@ def agreed(seen):
 def without(seen, names, sign=None, flags=("fail",)):
     """These nodes do not answer the tool, and the others have given them these flags."""
     for name in names.split():
-        seen = but(seen, name, flags, failure=f"{name} does not answer", sign_of_life=sign, cluster_state=None)
+        seen = but(
+            seen, name, flags, failure=f"{name} does not answer", sign_of_life=sign, cluster_state=None, view=None
+        )
     return agreed(seen)
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
@@ -296,7 +296,7 @@ async def survey(address: Address, access: Access) -> Survey:
                     followers=tuple(Address(host, int(port)) for host, port in _FOLLOWER.findall(text)),
                     voters_record_sets=info.get("cluster_voters_record_sets") == "1",
                     last_write=_last_write(facts),
-                    wanted_replicas=int(facts.get("shardkv_wanted_replicas", "0")),
+                    wanted_replicas=await _wanted_replicas(client, facts, view),
                     host_change=facts.get("shardkv_host_change", ""),
                     given_up=frozenset(_listed(facts, "shardkv_given_up_nodes")),
                     has_rolled_back_primary="shardkv_primary_rolled_back" in facts,
@@ -339,6 +339,13 @@ async def _min_replicas(client: Client, good: int) -> int:
         return int(options["min-replicas-to-write"])
     error = await client.refusal("FUNCTION", "DELETE", "")  # a write that needs no slot
     return good + 1 if error is not None and error.code == "NOREPLICAS" else 1
+
+
+async def _wanted_replicas(client: Client, facts: Mapping[str, str], view: Sequence[NodeLine]) -> int:
+    """A node's ``cluster-replicas``. Its INFO lacks that while it has no peer, as after the loss of all others."""
+    if len(view) == 1 and view[0].slots and "shardkv_version" in facts:
+        return int((await read_options(client, "cluster-replicas")).get("cluster-replicas", "0"))
+    return int(facts.get("shardkv_wanted_replicas", "0"))
 
 
 def _listed(facts: Mapping[str, str], name: str) -> tuple[str, ...]:

@@ -136,12 +136,21 @@ class Operator:
         is_conditional = re.search("stays without a link|within a few node timeouts|Bring the replicas", words)
         return not command.startswith("shardkv-admin check") and lasted > (_LASTING if is_conditional else 0.1)
 
+    def _empty_host(self, taken: list[Host]) -> Host:
+        """A host that an earlier command has not used, or a new one. Setting it up reveals a cut in the network."""
+        self._revive([host for host in self.cluster.hosts if host.is_cut])
+        for host in self.cluster.hosts[3:]:
+            views = (host.ask(port, ("CLUSTER", "NODES"))[0] for port in host.running)
+            if host not in taken and host.running == host.ports and all(view.count(b"\n") == 1 for view in views):
+                return host
+        return self.cluster.add_host()
+
     def _paste(self, here: Host, command: str) -> None:
         new: dict[str, Host] = {}
 
         def start(found: re.Match[str]) -> str:
             if found[1] not in new:
-                new[found[1]] = self.cluster.add_host()
+                new[found[1]] = self._empty_host(taken=list(new.values()))
             return f"{new[found[1]].ip}:{FIRST_PORT if found[2] == 'PORT' else found[2]}"
 
         program, *words = shlex.split(re.sub(r"(NEW_HOST\d?):(\w+)", start, command))
@@ -149,13 +158,13 @@ class Operator:
         self.commands += 1
         assert self.commands <= MOST_COMMANDS, f"the cluster needs more than {MOST_COMMANDS} commands"
         killed_after = self.dice.uniform(0.05, 1.5) if self.kills else None
-        self.kills = max(0, self.kills - 1)
+        self.kills, is_done = max(0, self.kills - 1), False
         for _ in range(1 + (self.dice.random() < 0.3)):
             code, said = self.cluster.admin(here, [*words, "--yes"], self.password, killed_after)
             self._tell(f"$ {shlex.join(words)}\n{said}(exit code {code})")
             self.writes.may_lose_latest |= bool(_ANNOUNCED_LOSS.search(said))
-            killed_after = None
-        for host in [host for host in self.returning if not code and host.ip in words]:
+            killed_after, is_done = None, is_done or not code
+        for host in [host for host in self.returning if is_done and host.ip in words]:
             self._tell(f"{host} starts again with its files.")
             self.returning.remove(host)
             host.start()

@@ -176,6 +176,7 @@ class Cluster:
         self._commands = 0
 
     def add_host(self) -> Host:
+        assert len(self.hosts) < _HOSTS, "the advice asks for ever more hosts"
         self.hosts.append(host := Host(self, self.site.network.sides[len(self.hosts)]))
         host.start()
         return host

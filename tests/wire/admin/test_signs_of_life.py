@@ -16,7 +16,8 @@ from shardkv_cli.cluster.survey import SignOfLife, _sign_of_life, survey
 from shardkv_cli.exits import Failure
 
 from shardkv.cluster.phases import ReasonCode
-from tests.support.any_cluster import ask
+from tests.properties.test_backup import admin, lone_cluster
+from tests.support.any_cluster import ask, place
 from tests.support.certificates import Authority
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
@@ -52,6 +53,14 @@ def test_a_node_tells_that_it_cannot_write_its_nodes_conf(cluster_nodes) -> None
         wait_for(lambda: error() == "File too large", 60)
         resource.prlimit(node.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
         wait_for(lambda: not error(), 60)
+
+
+def test_the_last_node_of_a_cluster_is_not_called_healthy_without_its_replicas() -> None:
+    with lone_cluster() as node:
+        assert "Healthy" in admin("check", place(node)).output
+        ask(node, "CONFIG", "SET", "cluster-replicas", 2)
+        said = admin("check", place(node)).output
+        assert ("fewer than the 2 replica(s)" in said, "Healthy" in said) == (True, False)
 
 
 def failure_at(port: int, access: Access) -> Failure:
