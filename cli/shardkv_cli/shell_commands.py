@@ -35,6 +35,11 @@ def redis_cli_command(address: Address, *words: object) -> str:
     return _line("redis-cli", *_options_of("redis-cli"), "-h", address.host, "-p", address.port, *words)
 
 
+def takeover_command(replica: Address) -> str:
+    """Promotes a replica, and does nothing if it is pasted again. ``failover --takeover`` would then replace it."""
+    return redis_cli_command(replica, "CLUSTER", "FAILOVER", "TAKEOVER")
+
+
 def waiting_command(address: Address) -> str:
     """A loop that ends when the cluster is healthy."""
     return f"until {admin_command('check', address)}; do sleep 1; done"

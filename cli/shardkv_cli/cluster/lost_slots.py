@@ -8,7 +8,7 @@ from itertools import chain
 from ..access import Access
 from ..client import all_or_first_failure, connect, each
 from ..exits import Unchanged
-from ..shell_commands import admin_command
+from ..shell_commands import takeover_command
 from .change_options import primaries_of
 from .members import remove_from_cluster
 from .migration.atomic import keys_by_slot
@@ -72,8 +72,7 @@ async def require_no_other_keys(seen: Survey, slots: Sequence[int], access: Acce
             raise Unchanged(
                 f"{node.address} has keys of the unassigned slots {show_ranges(to_ranges(hidden)):.100}, which no "
                 "primary of its shard has",
-                "--give-up-lost-slots gives them up. To keep them, run "
-                f"this first: {admin_command('failover', node.address, '--takeover')}",
+                f"--give-up-lost-slots gives them up. To keep them, run this first: {takeover_command(node.address)}",
             )
 
 

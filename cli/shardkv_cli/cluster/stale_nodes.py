@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ..shell_commands import admin_command
+from ..shell_commands import admin_command, takeover_command
 from .copies import best_first
 from .findings import Advice, Finding
 from .survey import NodeReport, Survey
@@ -53,7 +53,7 @@ def _for_rolled_back(heir: NodeReport) -> Advice:
     return Advice(
         "Unless a replica takes over within a few node timeouts, start all nodes that are down, and check again. Then "
         "continue from the best replica, which loses the writes that it lacks",
-        admin_command("failover", heir.address, "--takeover"),
+        takeover_command(heir.address),
     )
 
 

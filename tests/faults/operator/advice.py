@@ -19,8 +19,8 @@ _LASTING: Final = 15 * NODE_TIMEOUT
 _COMMAND: Final = re.compile(r"^ +((?:shardkv-admin|redis-cli) .*)$", re.MULTILINE)
 _IP: Final = re.compile(r"\b10\.77\.0\.\d+\b")
 _CALLED_LOST: Final = re.compile(r"the hosts? ([\d. and]+) \(\d+ nodes?\) (?:is|are) unreachable")
-#: With these words, a command says that it loses writes of a disk that has survived.
-_ANNOUNCED_LOSS: Final = re.compile("loses the acknowledged writes|replaces its data with those of its primary")
+#: With these words, ``resync`` says that it loses writes of a disk that has survived.
+_ANNOUNCED_LOSS: Final = "replaces its data with those of its primary"
 
 
 class Operator:
@@ -145,6 +145,13 @@ class Operator:
                 return host
         return self.cluster.add_host()
 
+    def _send(self, words: list[str], times: int) -> None:
+        """Do what ``redis-cli`` does with these words."""
+        _, ip, _, port, *request = words[words.index("-h") :]
+        [host] = self._named(ip)
+        self._tell(f"$ redis-cli {shlex.join(words)}\n{host.ask(int(port), *[request] * times)}")
+        self.writes.may_lose_latest |= "TAKEOVER" in request
+
     def _paste(self, here: Host, command: str) -> None:
         new: dict[str, Host] = {}
 
@@ -154,15 +161,18 @@ class Operator:
             return f"{new[found[1]].ip}:{FIRST_PORT if found[2] == 'PORT' else found[2]}"
 
         program, *words = shlex.split(re.sub(r"(NEW_HOST\d?):(\w+)", start, command))
-        assert program == "shardkv-admin", f"the troubles call for no such command: {command}"
         self.commands += 1
         assert self.commands <= MOST_COMMANDS, f"the cluster needs more than {MOST_COMMANDS} commands"
+        times = 1 + (self.dice.random() < 0.3)
+        if program == "redis-cli":
+            self._send(words, times)
+            return
         killed_after = self.dice.uniform(0.05, 1.5) if self.kills else None
         self.kills, is_done = max(0, self.kills - 1), False
-        for _ in range(1 + (self.dice.random() < 0.3)):
+        for _ in range(times):
             code, said = self.cluster.admin(here, [*words, "--yes"], self.password, killed_after)
             self._tell(f"$ {shlex.join(words)}\n{said}(exit code {code})")
-            self.writes.may_lose_latest |= bool(_ANNOUNCED_LOSS.search(said))
+            self.writes.may_lose_latest |= _ANNOUNCED_LOSS in said
             killed_after, is_done = None, is_done or not code
         for host in [host for host in self.returning if is_done and host.ip in words]:
             self._tell(f"{host} starts again with its files.")

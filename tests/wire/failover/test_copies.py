@@ -186,8 +186,10 @@ def test_a_rolled_back_leader_whose_replicas_cannot_stand_is_replaced_by_the_ope
     for node in (first, third):
         ask(node, "CONFIG", "SET", "cluster-replica-no-failover", "yes")
     roll_back(second, earlier)
-    run(printed(second, "rolled-back"))
+    run(command := printed(second, "rolled-back"))
     assert_healthy(first)
+    with pytest.raises(AssertionError, match="to a replica"):
+        run(command)  # A second takeover could lose writes.
     assert [ask(node, "DBSIZE") for node in nodes] == [len(KEYS)] * 3
 
 
