@@ -179,7 +179,8 @@ def _require_service(seen: Survey) -> None:
     "--give-up-lost-slots",
     is_flag=True,
     help="Forget each shard whose nodes have all failed, and spread its slots over the others. Its keys are lost, "
-    "and so are keys of unassigned slots that only replicas have.",
+    "and so are keys of unassigned slots that only replicas have. Of two primaries with keys of such a slot, the one "
+    "with more keys gets it.",
 )
 @changing_options
 def fix(

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import chain
+from itertools import chain, combinations
 
 from ..access import Access
 from ..client import all_or_first_failure, connect, each
 from ..exits import Unchanged
-from ..shell_commands import takeover_command
+from ..shell_commands import redis_cli_command, takeover_command
 from .change_options import primaries_of
 from .members import remove_from_cluster
 from .migration.atomic import keys_by_slot
@@ -73,6 +73,15 @@ async def require_no_other_keys(seen: Survey, slots: Sequence[int], access: Acce
                 f"{node.address} has keys of the unassigned slots {show_ranges(to_ranges(hidden)):.100}, which no "
                 "primary of its shard has",
                 f"--give-up-lost-slots gives them up. To keep them, run this first: {takeover_command(node.address)}",
+            )
+    for one, other in combinations((node for node in running if node.line.id in heads), 2):
+        if shared := filled[one.line.id] & filled[other.line.id]:
+            claim = redis_cli_command(one.address, "CLUSTER", "ADDSLOTS", str(min(shared)))
+            raise Unchanged(
+                f"{one.address} and {other.address} both have keys of the unassigned slots "
+                f"{show_ranges(to_ranges(shared)):.100}",
+                "--give-up-lost-slots chooses the node with more keys. To choose yourself, assign each slot on the "
+                f"node that has the right keys, for example: {claim}",
             )
 
 

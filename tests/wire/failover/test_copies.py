@@ -206,6 +206,24 @@ def test_fix_does_not_hide_the_keys_that_only_a_replica_has(cluster_nodes):
     admin("fix", place(primary), "--give-up-lost-slots", "--yes")
 
 
+def test_fix_does_not_choose_between_two_primaries_with_keys_of_one_slot(cluster_nodes):
+    owner, other, _ = nodes = cluster_nodes(3, cluster_require_full_coverage="no")
+    admin("create-cluster", *map(place, nodes), "--replicas", 0, "--yes")
+    ask(owner, "SET", "b", "right")
+    with other.client() as client:
+        client.must("CLUSTER", "SETSLOT", 3300, "IMPORTING", ask(owner, "CLUSTER", "MYID"))
+        for key in ("b", "{b}1"):
+            assert client.pipeline([("ASKING",), ("SET", key, "stale")]) == ["OK", "OK"]
+        client.must("CLUSTER", "SETSLOT", 3300, "STABLE")
+    for node in nodes:
+        ask(node, "CLUSTER", "DELSLOTS", 3300)
+    assert "both have keys of the unassigned slots 3300" in refusal("fix", place(owner))
+    ask(owner, "CLUSTER", "ADDSLOTS", 3300)
+    wait_for(lambda: b"cluster_slots_assigned:16384" in ask(other, "CLUSTER", "INFO"), 60)
+    admin("fix", place(owner), "--yes")
+    assert ask(owner, "GET", "b") == b"right"
+
+
 def test_hosts_that_recover_has_given_up_stay_out_until_they_are_emptied(cluster_nodes):
     *lost, survivor = nodes = cluster_nodes(3, **OPTIONS, cluster_allow_reads_when_down="yes")
     create(nodes)
