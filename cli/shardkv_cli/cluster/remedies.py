@@ -144,7 +144,8 @@ def _for_strangers(seen: Survey, node: NodeReport, unknown: NodeReport) -> Advic
                 "writes that the other lacks. Do not let them meet. Stop the nodes of one side, and keep their "
                 "directories for the keys that you need. Then check the other side."
             )
-    command = redis_cli_command(node.address, *Member(unknown.line.id, unknown.address, unknown.line.bus_port).meeting)
+    place = Address(unknown.ip or unknown.address.host, unknown.address.port)  # CLUSTER MEET takes no host name.
+    command = redis_cli_command(node.address, *Member(unknown.line.id, place, unknown.line.bus_port).meeting)
     return Advice(f"Introduce {node.address} to the nodes that it does not know", command)
 
 
