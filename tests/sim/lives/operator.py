@@ -2,7 +2,16 @@
 
 from __future__ import annotations
 
-from shardkv.cluster.orders import Failover, ForgetNode, Replicate, SetSlotStable, SetVoters
+from shardkv.cluster.orders import (
+    AddSlots,
+    BumpEpoch,
+    DelSlots,
+    Failover,
+    ForgetNode,
+    Replicate,
+    SetSlotStable,
+    SetVoters,
+)
 from shardkv.cluster.topology.nodes import HANDSHAKE
 from shardkv.resp.replies import OK
 from tests.sim.lives.world import MOST_NODES
@@ -156,6 +165,20 @@ class Operator:
     @property
     def is_busy(self):
         return bool(self.moves or self._joining)
+
+    def assign_free_slots(self):
+        """Do what ``fix`` does. With the default durability, a replica that was forced to take over may lack a slot
+        that has arrived in its shard, and that slot's keys are lost."""
+        world, views = self.world, [self.world.view(name) for name in self._reachable()]
+        if len(views) < len(self.places) or self.moves or any(view.offers or view.taken for view in views):
+            return
+        owners = [name for name in self.places if world.view(name).me.slots and not world.machine(name).standing.reason]
+        for key in world.keys:
+            if owners and not any(view.me.slots >> key & 1 for view in views):
+                world.note(f"fix assigns slot {key} to {owners[0]}")
+                world.excused.update(each.value for each in world.operations if each.key == key)
+                for order in (DelSlots(((key, key),)), AddSlots(((key, key),)), BumpEpoch()):
+                    world.order(owners[0], order)
 
     def delete_leftovers(self):
         """With the default durability, a successor may have old keys of a slot that it did not see leave."""
