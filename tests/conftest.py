@@ -64,7 +64,9 @@ def pytest_configure(config: pytest.Config) -> None:
     begin = ServerProcess.begin
 
     def begin_with_name(server: ServerProcess) -> None:
-        if server.options.get("cluster-enabled") in ("yes", True) and not getattr(server, "is_foreign", False):
+        # Other hosts are not called localhost, and Redis 7.0 and the early releases cannot dial a name.
+        is_plain = server.host == "127.0.0.1" and getattr(server, "program", Node.program) == Node.program
+        if is_plain and server.options.get("cluster-enabled") in ("yes", True) and "bind" not in server.options:
             server.options.setdefault("cluster-announce-ip", "localhost")
         begin(server)
 

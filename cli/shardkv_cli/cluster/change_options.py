@@ -100,13 +100,14 @@ def find(seen: Survey, word: str) -> NodeReport:
     if not found and address is not None:
         places = _resolved(address)
         found = [node for node in seen.nodes if places & {node.address, node.line.address}]
+        found = found or [node for node in seen.nodes if Address(node.ip, node.address.port) in places]
     if len(found) == 1:
         return found[0]
     raise Failure(f"{word!r} names {'no node' if not found else f'{len(found)} nodes'} of this cluster")
 
 
 def _resolved(address: Address) -> set[Address]:
-    """The IP addresses of a host name, since a cluster lists its nodes by those."""
+    """The IP addresses of a host name, since most clusters list their nodes by those."""
     try:
         return {Address(str(entry[4][0]), address.port) for entry in socket.getaddrinfo(address.host, address.port)}
     except (OSError, UnicodeError):

@@ -107,7 +107,8 @@ def test_replicaof_and_migrate_never_use_an_address_that_may_be_out_of_date(name
 
 def test_a_node_is_added_to_a_cluster_that_announces_names(cluster_nodes):
     *old, new = cluster_nodes(4, cluster_announce_ip="localhost")
-    for words in (("create-cluster", *map(place, old)), ("add-node", place(new), f"localhost:{old[0].port}")):
+    add = ("add-node", place(new), f"localhost:{old[0].port}", "--replica-of", place(old[1]))
+    for words in (("create-cluster", *map(place, old)), add):
         done = run_admin(*words, "--yes")
         assert done.returncode == 0, done.stderr
     assert f"localhost:{new.port}@".encode() in ask(old[1], "CLUSTER", "NODES")
