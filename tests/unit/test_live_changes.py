@@ -37,6 +37,11 @@ def test_a_change_knows_its_keys_with_their_database() -> None:
     assert written_by(changes[2].steps[0]) == [(3, b"to")]
 
 
+@pytest.mark.parametrize("command", ["PFCOUNT key", "PFDEBUG TODENSE key", "BITFIELD key SET u8 0 1"])
+def test_a_command_that_is_replicated_only_if_it_has_changed_its_key_counts_as_a_write(command: str) -> None:
+    assert written_by((0, command.encode().split())) == [(0, b"key")]
+
+
 def test_a_transaction_is_one_change_in_as_many_parts_as_there_are_treatments() -> None:
     data = stream("MULTI", "INCR a", "LPUSH b 1", "FUNCTION FLUSH", "SET c 1", "EXEC", "FLUSHALL")
     assert told(Cutter(0).feed(data)) == [

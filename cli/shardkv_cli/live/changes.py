@@ -49,6 +49,8 @@ _TREATMENTS: Final = {
     **dict.fromkeys((b"FLUSHALL", b"FLUSHDB", b"SFLUSH", b"TRIMSLOTS", b"CLUSTER"), Treatment.EMPTIES),
     b"SWAPDB": Treatment.TOO_MUCH,
 } | dict.fromkeys((*_MADE_OF_OTHERS, *_NOT_FOR_CLIENTS), Treatment.READ_ANEW)
+#: Commands that need no permission to write, but change the cached count or the encoding of a HyperLogLog.
+_READS_THAT_WRITE: Final = (b"PFCOUNT", b"PFDEBUG")
 #: Commands that change no data.
 _NO_CHANGE: Final = frozenset((b"PING", b"REPLCONF", b"PUBLISH", b"SPUBLISH", b"SCRIPT"))
 
@@ -219,6 +221,8 @@ def _in_other_database(words: list[bytes]) -> list[Name]:
 def written_by(step: Step) -> list[Name]:
     """The keys that a request may have changed."""
     database, words = step
+    if _rule(words[0]).name in _READS_THAT_WRITE:
+        return names_of(step)
     command = _rule(words[0]).command
     if command is not None and command.subcommands and len(words) > 1:
         command = command.subcommands.get(words[1].lower())

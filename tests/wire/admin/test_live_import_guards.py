@@ -225,3 +225,11 @@ def test_a_change_that_the_last_run_did_not_compare_explains_a_difference(
     send(new, "SET counter 7")
     succeeds(run("--wait"))
     assert ask(new, "GET", "counter") == b"2"
+
+
+def test_a_count_that_the_source_has_cached_explains_a_difference(old: Server, new: Server, run: Import) -> None:
+    send(old, "PFADD visitors a")
+    succeeds(run("--wait"))
+    send(old, "PFCOUNT visitors")
+    succeeds(run("--wait"))
+    assert ask(new, "GET", "visitors") == ask(old, "GET", "visitors")
