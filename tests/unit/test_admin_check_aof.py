@@ -164,3 +164,13 @@ def test_the_files_of_a_running_node_are_not_cut(tmp_path: Path, monkeypatch: py
     monkeypatch.setattr(check_aof, "confirmed", lambda *_, yes: path.write_bytes(SET_A + SET_B))
     assert "has changed since it was read" in _check("--fix", manifest).output
     assert path.read_bytes() == SET_A + SET_B
+
+
+def test_a_running_node_in_the_same_directory_does_not_prevent_a_repair(tmp_path: Path) -> None:
+    (folder := tmp_path / "appendonlydir").mkdir()
+    manifest, [_, path] = _log(folder, SNAPSHOT, SET_A + b"*")
+    locks = [FileLock(tmp_path / "nodes-7001.conf"), FileLock(folder / "b.aof.manifest")]
+    result = _check("--fix", "--yes", manifest)
+    for lock in locks:
+        lock.release()
+    assert (result.exit_code, path.read_bytes()) == (0, SET_A)

@@ -71,9 +71,9 @@ def check_aof(file: Path, fix: bool, yes: bool, as_json: bool, until: int | None
             raise click.UsageError("--fix and --truncate-to-timestamp cannot be combined")
         truncate(file, until, as_json=as_json)
         return
-    if fix:
-        refuse_running(file)
     paths = files_of(file)
+    if fix and paths:
+        refuse_running(paths[-1])  # Other nodes in the same directory may go on running.
     reports = [examine(path, last=path == paths[-1]) for path in paths]
     damaged = any(report.damage is not None for report in reports)
     if not as_json:
