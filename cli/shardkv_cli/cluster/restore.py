@@ -300,8 +300,14 @@ async def _evicted_keys(seen: Survey, access: Access) -> int:
     return total
 
 
+class _ChangedSnapshots(Failure):
+    """The files no longer have the keys that were sent, so nothing shows that all of them were."""
+
+
 async def _verdict(failure: Failure, seen: Survey, evicted: int, access: Access) -> Failure:
     """The result of a restore whose keys were all accepted, but not all found. Only eviction shows that any is lost."""
+    if isinstance(failure, _ChangedSnapshots):
+        return failure
     with suppress(Failure):
         if await _evicted_keys(seen, access) > evicted:
             return Failure(f"{failure.message}. The cluster has evicted keys, because its maxmemory is too low")
@@ -332,7 +338,7 @@ async def _count_keys(
             if parse_info(await client.text("INFO", "replication")).get("role") != "master":
                 raise Failure(f"{client.address} has failed over")
     if count.found + count.expired != total:
-        raise Failure(f"the snapshots in {folder} have changed during the restore")
+        raise _ChangedSnapshots(f"the snapshots in {folder} have changed during the restore")
     return count
 
 
