@@ -87,7 +87,10 @@ async def _introduce(seen: Survey, member: Member, primary: NodeReport | None, a
         host = first.address.host if first.address.host == member.host else first.host
         ip = await _ip_of(Address(host, first.address.port), access)
         words = Member(first.line.id, Address(ip, first.address.port), first.line.bus_port).meeting
-        await client.ask(*words)
+        meet = partial(client.ask, *words)
+        if _is_loopback(ip) and not _is_loopback(member.host):  # A host often knows its own name as 127.0.1.1.
+            meet = partial(friend.ask, *member.meeting)
+        await meet()
         if access.password:
             await invite(first.address, [member], access)
         deadline = trio.current_time() + MEET_SECONDS
@@ -99,7 +102,7 @@ async def _introduce(seen: Survey, member: Member, primary: NodeReport | None, a
                 )
             await trio.sleep(POLL_SECONDS)
             if len(await read_view(client)) == 1:  # its handshake has timed out
-                await client.ask(*words)
+                await meet()
         if primary is not None:
 
             async def knows() -> bool:
@@ -110,6 +113,10 @@ async def _introduce(seen: Survey, member: Member, primary: NodeReport | None, a
             await until(
                 "all nodes see the new replica", lambda: all_nodes_see(seen, access, member.id, primary.line.id)
             )
+
+
+def _is_loopback(ip: str) -> bool:
+    return ip_address(ip.partition("%")[0]).is_loopback
 
 
 async def _ip_of(place: Address, access: Access) -> str:

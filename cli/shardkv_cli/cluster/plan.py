@@ -47,8 +47,8 @@ class PlanError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Member:
-    """A node that will be part of the cluster. ``address.host`` is an IP address, because the bus accepts no
-    hostnames."""
+    """A node that will be part of the cluster. ``address.host`` is an IP address, because CLUSTER MEET takes
+    no host names."""
 
     id: str
     address: Address

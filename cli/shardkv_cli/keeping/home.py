@@ -88,7 +88,7 @@ def options_of(host: str | None, access: Access, options: Sequence[str]) -> list
     try:
         address = ipaddress.ip_address(host)
     except ValueError:
-        raise ValueError(f"--host {host!r} is not an IP address, which cluster nodes require") from None
+        raise ValueError(f"--host {host!r} is not an IP address, which this option requires") from None
     if address.is_unspecified:
         raise ValueError(f"--host {host} means every address of this host: give the one that other hosts connect to")
     if not address.is_loopback and access.password is None and "--protected-mode" not in options:
