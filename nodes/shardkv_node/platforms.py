@@ -15,7 +15,10 @@ import tempfile
 import termios
 from contextlib import suppress
 from functools import cache
-from typing import Final
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from _typeshed import HasFileno
 
 if sys.platform != "darwin":
     from setproctitle import setproctitle
@@ -85,10 +88,11 @@ def has_hung_up(sock: socket.socket) -> bool:
     return any(events & ~select.POLLIN for _, events in poll.poll(0))
 
 
-def unacknowledged(sock: socket.socket) -> int:
+def unacknowledged(sock: HasFileno) -> int:
     """The bytes of output that the peer has not confirmed. Raises OSError."""
     if sys.platform == "darwin":
-        return sock.getsockopt(socket.SOL_SOCKET, _SO_NWRITE)
+        with socket.socket(fileno=os.dup(sock.fileno())) as plain:
+            return plain.getsockopt(socket.SOL_SOCKET, _SO_NWRITE)
     return int.from_bytes(fcntl.ioctl(sock, termios.TIOCOUTQ, bytes(4)), sys.byteorder)
 
 

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import socket
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from functools import partial
 
 import pytest
 import trio
-from shardkv_node.cluster import bus
+from shardkv_node.cluster import bus, pubsub_links
 from shardkv_node.cluster.bus_links import BusLimits
+from shardkv_node.cluster.send_window import SMALLEST, SendWindow
 
 from shardkv.cluster.bus.handshake import Handshake
 from shardkv.cluster.bus.messages import Ping, Publish
@@ -27,7 +29,7 @@ class Proxy:
     def __init__(self, target):
         self.listener, self.target = listen(), target
         self.port = self.listener.socket.getsockname()[1]
-        self.stuck, self.scopes, self.carried = set(), [], []
+        self.stuck, self.holding, self.scopes, self.carried = set(), set(), [], []
 
     async def serve(self, near):
         number = len(self.scopes)
@@ -37,7 +39,8 @@ class Proxy:
         async def carry(source, sink):
             with suppress(trio.BrokenResourceError):
                 async for data in source:
-                    while source is near and number in self.stuck:  # noqa: ASYNC110 - the test changes a plain set
+                    while source is near and number in self.stuck:
+                        self.holding.add(number)
                         await trio.sleep(0.002)
                     self.carried[number] += len(data)
                     await sink.send_all(data)
@@ -187,6 +190,15 @@ def test_the_backlog_of_a_dead_pubsub_link_returns_to_the_main_link():
     trio.run(main)
 
 
+def test_a_password_that_is_set_later_does_not_keep_the_pubsub_link_out():
+    async def main():
+        async with linked() as (a, b, _):
+            a.bus._passwords = b.bus._passwords = lambda: [b"the hash of a password"]
+            await open_pubsub_link(a, b)
+
+    trio.run(main)
+
+
 def test_a_refused_pubsub_link_costs_no_message():
     async def main():
         async with linked(limits=BusLimits(links=1)) as (a, b, proxy):
@@ -213,3 +225,35 @@ def test_a_pubsub_link_ends_with_its_main_link_and_its_backlog_is_counted():
             assert a.bus.totals() == (0, 0)
 
     trio.run(main)
+
+
+def test_the_last_messages_of_a_peer_that_has_left_still_arrive():
+    async def main():
+        async with linked() as (a, b, proxy):
+            await open_pubsub_link(a, b)
+            proxy.stuck.add(1)
+            a.bus.send(1, Publish(header("a"), b"100", b"last words"))
+            await until(lambda: 1 in proxy.holding)
+            b.bus._links[-1].sock.shutdown(socket.SHUT_RD)  # The end of the main link arrives first.
+            await until(lambda: b.bus._links[-1].sock is None)
+            proxy.stuck.clear()
+            await until(lambda: numbers_at(b)[-1] == 100)
+            proxy.scopes[1].cancel()
+            await until(lambda: b.events[-1] == LinkLost(-1))
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(pubsub_links, "SLOW_ANSWER", 60)
+        trio.run(main)
+
+
+@pytest.mark.parametrize(("rate", "round_trip"), [(0.5e6, 0.01), (10e6, 0.001), (50e6, 0.08)])
+def test_the_window_fills_a_path_but_not_its_queue(rate, round_trip):
+    window, carried, history, step = SendWindow(), 0.0, [], 0.001
+    for tick in range(10_000):
+        carried = min(carried + rate * step, window.sent)
+        history.append(carried)
+        acknowledged = int(history[max(tick - int(round_trip / step), 0)])
+        while window.has_room(window.sent - acknowledged, tick * step, 0.2):
+            window.sent += 65536
+        assert window.sent - carried <= max(SMALLEST, rate * 0.2) + 65536
+    assert history[-1] - history[-1001] > 0.99 * rate

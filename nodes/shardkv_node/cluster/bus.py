@@ -103,7 +103,7 @@ class Bus:
         self._accepted = 0
         self._packed: tuple[Message | None, Header | None, bytes] = (None, None, b"")
         self._ready: set[Link] = set()
-        self._writers = Writers(clock)
+        self._writers = Writers(clock, lambda: self.limits.longest_delay)
         self._pubsub = PubSubLinks(self._writers, self._start_dial, clock)
         self._gathered: dict[Link, None] | None = None  # the links with messages that wait for the end of ``gather``
         self._tellings: dict[str, float] = {}
@@ -224,6 +224,7 @@ class Bus:
         """Probe the silent links, and close the dead ones. Call this every ``probes.CHECK_SECONDS``. While a node
         ``is_excused``, the time for its answer does not begin."""
         outbound, inbound = (schedule_of(node_timeout, is_outbound=each) for each in (True, False))
+        is_beat = int(self._clock()) % outbound.probe == 0  # All nodes probe together, which saves them wake-ups.
         for link in self._ready:
             link.silent_checks += 1
             schedule = outbound if link.number > 0 else inbound
@@ -231,7 +232,8 @@ class Bus:
                 if link.sock is not None and seconds_unanswered(link.sock.fileno()) >= schedule.patience:
                     link.scope.cancel()
             elif link.silent_checks < schedule.probe:
-                continue
+                if is_beat and link.number > 0 and link.silent_checks > 1 and not link.probes:
+                    self._writers.signal(link, Signal.PROBE)
             elif not link.probes or is_excused(link.node):
                 link.silent_checks = schedule.probe
                 if not link.probes:
@@ -283,6 +285,7 @@ class Bus:
 
     def _ended(self, link: Link) -> None:
         self._writers.forget(link)
+        link.has_ended.set()
         if link.main is not None:
             self._pubsub.end(link)
             return
@@ -424,6 +427,7 @@ class Bus:
                 self._ready.discard(link)
             if self._writers.is_writing(link):
                 nursery.cancel_scope.cancel()
+        await self._pubsub.drain(link)
 
     def _read(self, link: Link, sock: Polled) -> bool:
         """Read once. Returns whether the link has ended."""

@@ -18,6 +18,7 @@ from shardkv.cluster.timing import LONGEST_HANDSHAKE
 
 if TYPE_CHECKING:
     from ..clients.polled import Polled
+    from .send_window import SendWindow
 
 # The limit in bytes when cluster-link-sendbuf-limit is 0, so that one peer cannot exhaust memory. The largest
 # publishable message fits.
@@ -50,6 +51,8 @@ class BusLimits:
     connect to each other, that takes many seconds."""
     sendbuf: int = 0
     """cluster-link-sendbuf-limit: the most that is queued for a slow peer. 0: ``SENDBUF_CEILING``."""
+    longest_delay: float = 0.2
+    """For how long published messages may hold up other packets on a slow path (``send_window.py``)."""
 
 
 def by_peer(record: LinkRecord) -> tuple[str, bool, LinkId]:
@@ -89,6 +92,7 @@ class Link:
     node: str
     created: float
     scope: trio.CancelScope = field(default_factory=trio.CancelScope)
+    has_ended: trio.Event = field(default_factory=trio.Event)
     ready: bool = False
     sock: Polled | None = None  # while it is served
     dropped: bool = False  # closed by the machine, so no LinkLost is reported
@@ -116,6 +120,7 @@ class Link:
     pubsub: Link | None = None  # from its dial or accept
     pubsub_dialled_at: float = 0.0
     carrier: Link | None = None  # the pub/sub link, once it has taken over the published messages
+    window: SendWindow | None = None  # of an outbound pub/sub link
     is_held: bool = False  # a pub/sub link waits for the messages that its main link has sent
 
     def add(self, payload: bytes, published: int | None) -> None:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
+from typing import Final
 
 import trio
 
@@ -11,15 +13,22 @@ from shardkv.cluster.bus.probes import Signal
 from shardkv.cluster.timing import SLOW_ANSWER
 
 from ..clients.polled import Polled, send_all
+from ..platforms import unacknowledged
 from ..process.tasks import start_task
 from .bus_links import SOCKET_BUFFER, Link
+
+#: The seconds between two looks at a full window. No event says when it has room again.
+_FIRST_PAUSE: Final = 0.0005
+_LONGEST_PAUSE: Final = 0.016
 
 
 class Writers:
     """Sends a short queue at once, because a writing task costs more than the system call."""
 
-    def __init__(self, clock: Callable[[], float]) -> None:
+    def __init__(self, clock: Callable[[], float], longest_delay: Callable[[], float]) -> None:
+        """``longest_delay`` returns that limit of ``BusLimits``."""
         self._clock = clock
+        self._longest_delay = longest_delay
         self._waiting: set[Link] = set()  # the links that have a writing task, or are held
         self.bytes_sent = 0
 
@@ -28,14 +37,13 @@ class Writers:
         if link.sock is None or link.nursery is None or link in self._waiting or not link.queued:
             return
         link.moved_at = self._clock()
-        if link.queued <= SOCKET_BUFFER:
+        if link.queued <= SOCKET_BUFFER and self._has_room(link, link.sock):
             data = link.next()
             try:
                 sent = link.sock.send(data)
             except OSError:
                 sent = 0  # The writing task waits for buffer space, or gets the same error.
-            link.queued -= sent
-            self.bytes_sent += sent
+            self._count_sent(link, sent)
             if not link.queued:
                 return
             if sent < len(data):
@@ -84,15 +92,35 @@ class Writers:
         since = self._clock() - SLOW_ANSWER
         return [link.node for link in self._waiting if link.queued > most and link.moved_at > since]
 
+    def _has_room(self, link: Link, sock: Polled) -> bool:
+        """Only a pub/sub link has a window. The small socket buffers limit the others."""
+        if link.window is not None:
+            with suppress(OSError):  # The next send gets the error too.
+                return link.window.has_room(unacknowledged(sock), self._clock(), self._longest_delay())
+        return True
+
+    def _count_sent(self, link: Link, size: int) -> None:
+        link.queued -= size
+        self.bytes_sent += size
+        if link.window is not None:
+            link.window.sent += size
+
     async def _write(self, link: Link, sock: Polled) -> None:
+        pause = _FIRST_PAUSE
         while link.queued:
-            data = link.next()
+            if not self._has_room(link, sock):
+                await trio.sleep(pause)
+                pause = min(2 * pause, _LONGEST_PAUSE)
+                continue
+            data, pause = link.next(), _FIRST_PAUSE
             try:
                 await send_all(sock, data)
-            except OSError:
+            except OSError as error:
+                if isinstance(error, ConnectionError) and link.number < 0 and (link.main or link.pubsub):
+                    await trio.sleep_forever()  # The peer has left. Its last messages are read before the link ends.
                 return
-            link.queued, link.moved_at = link.queued - len(data), self._clock()
-            self.bytes_sent += len(data)
+            self._count_sent(link, len(data))
+            link.moved_at = self._clock()
             await trio.lowlevel.checkpoint()
 
     def _finish(self, link: Link) -> None:

@@ -35,6 +35,7 @@ from shardkv.cluster.migration.orphan_slots import claims_of, foreign_slots
 from shardkv.cluster.migration.slot_state import SlotState
 from shardkv.cluster.orders import AdminCommand, ResetNode, SendPublish
 from shardkv.cluster.shared.shared_config import Entries, SharedConfig
+from shardkv.cluster.timing import LATE
 from shardkv.cluster.topology.nodes import NodeId, bitmap_of
 from shardkv.cluster.topology.view import ClusterView
 from shardkv.engine.cluster.failover_pause import FailoverPause
@@ -163,7 +164,7 @@ class ClusterNode:
             clock=self._clock,
             secret=secret,
             passwords=self._passwords,
-            limits=BusLimits(sendbuf=self._config.cluster_link_sendbuf_limit),
+            limits=self._bus_limits(),
             source=lambda: self._config.bind_source_addr or None,
             tls=lambda: self._tls if self._config.tls_cluster else None,
         )
@@ -224,6 +225,12 @@ class ClusterNode:
         self._failover_pause = FailoverPause(self._engine.context, self._proxy.transactions)
         self._engine.sharding.migrating_keys.route(bytes(len(self._engine.sharding.served)))
         self._engine.world.on_options_changed.append(self._options_changed)  # type: ignore[attr-defined]  # a node's world, which has more than engines need
+
+    def _bus_limits(self) -> BusLimits:
+        config = self._config
+        return BusLimits(
+            sendbuf=config.cluster_link_sendbuf_limit, longest_delay=config.cluster_node_timeout / 1000 * LATE
+        )
 
     def _submit(self, event: Event) -> None:
         self.driver.submit(event)
@@ -512,7 +519,7 @@ class ClusterNode:
         if names & {"port", "tls-port", "endpoint-port", "metrics-port", "availability-zone", "durability"} or any(
             name.startswith(("cluster-", "min-replicas-")) for name in names
         ):
-            self.bus.limits = replace(self.bus.limits, sendbuf=self._config.cluster_link_sendbuf_limit)
+            self.bus.limits = self._bus_limits()
             self.bus.use_secrets(self._config.cluster_auth_secret, self._config.cluster_auth_secret_accepted)
             self._reconfigure()
             self._lease.renew()

@@ -43,8 +43,9 @@ async def dial(source: str | None, host: str, port: int, *, is_peer: bool = Fals
     async def connect(address: str) -> trio.SocketStream:
         local = next((each for each in sources if (":" in each) == (":" in address)), sources[0] if sources else None)
         stream = await trio.open_tcp_stream(address, port, local_address=local)
-        resolver.note_reached(host, address)
-        resolver.note_reached(source or "", local or "")
+        if is_peer:
+            resolver.note_reached(host, address)
+            resolver.note_reached(source or "", local or "")
         return stream
 
     if len(addresses) == 1:

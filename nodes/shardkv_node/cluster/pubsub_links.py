@@ -2,7 +2,7 @@
 
 A link has small socket buffers, so that few messages are ever ahead of a lease. It then carries only one such buffer in
 each round trip. So a link with a long backlog gets a second connection, its *pub/sub link*, which carries nothing else
-and has the kernel's own buffers.
+and has the kernel's own buffers. A window keeps it from filling the routers' queues (``send_window.py``).
 
 1. The node dials it, names the main link in the handshake, and sends a probe. The answer shows that it was admitted.
 2. The backlog moves there, and a probe goes over the main link. The answer shows that all earlier messages have
@@ -17,11 +17,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
+import trio
+
 from shardkv.cluster.bus.probes import Signal
+from shardkv.cluster.events import Credential
 from shardkv.cluster.timing import QUICK_ANSWER, SLOW_ANSWER
 
 from .bus_links import Link
 from .bus_writers import Writers
+from .send_window import SendWindow
 
 
 class PubSubLinks:
@@ -36,15 +40,15 @@ class PubSubLinks:
         """Dial a pub/sub link, unless the link has one, its peer knows none, or an attempt has just failed."""
         is_possible = main.number > 0 and main.answers_probes and main.last_header is not None
         if is_possible and main.pubsub is None and (now := self._clock()) >= main.pubsub_dialled_at + SLOW_ANSWER:
-            main.pubsub = Link(main.number, main.node, now, address=main.address, main=main)
+            main.pubsub = Link(main.number, main.node, now, address=main.address, main=main, window=SendWindow())
             main.pubsub_dialled_at = now
             self._dial(main.pubsub)
 
     def join(self, pubsub: Link, nonce: bytes, links: Iterable[Link]) -> bool:
-        """Attach an inbound pub/sub link to the link that it names. Returns False if there is none, or if that one has
-        another credential."""
+        """Attach an inbound pub/sub link to the link that it names. Returns False if there is none, or if the new link
+        lacks a password that the other one did not lack."""
         main = next((link for link in links if link.number < 0 and link.nonce == nonce), None)
-        if main is None or main.credential is not pubsub.credential:
+        if main is None or pubsub.credential not in (main.credential, Credential.PROVEN, Credential.NOT_NEEDED):
             return False
         if main.pubsub is not None:
             main.pubsub.scope.cancel()
@@ -70,6 +74,12 @@ class PubSubLinks:
             self._writers.hold(link)
             link.main.pass_backlog(link)
             self._writers.signal(link.main, Signal.PROBE)
+
+    async def drain(self, main: Link) -> None:
+        """The peer has closed a link. Give the last messages on its pub/sub link a moment to arrive."""
+        if main.number < 0 and main.pubsub is not None:
+            with trio.move_on_after(SLOW_ANSWER):
+                await main.pubsub.has_ended.wait()
 
     def end(self, pubsub: Link) -> None:
         """Close a pub/sub link if it is still open, and return its backlog to the main link."""

@@ -5,7 +5,7 @@ A name may have moved, and its former address may belong to another server by no
 - ``look_up`` returns a current answer. REPLICAOF and MIGRATE need that, because they cannot tell which server answers.
 - ``look_up_peer`` falls back on the last good answer if the name server is slow or fails. It is for the nodes of the
   cluster, which recognize each other by their IDs.
-- ``reached`` never waits. It returns the address with which a connection last succeeded.
+- ``reached`` never waits. It returns the address with which a connection to a peer last succeeded.
 """
 
 from __future__ import annotations
@@ -64,7 +64,6 @@ class _Name:
     answered_at: float = -inf
     lookup: Future[Addresses] | None = None  #: the latest one
     asked_at: float = -inf
-    reached: str = ""
 
 
 class Resolver:
@@ -74,6 +73,7 @@ class Resolver:
         self._ask = ask
         self._clock = clock
         self._names: dict[str, _Name] = {}  #: the least recently used first
+        self._reached: dict[str, str] = {}
         self.changes = 0  #: how often a result of ``reached`` has changed
         self._threads = threading.Semaphore(MOST_THREADS)
 
@@ -99,13 +99,12 @@ class Resolver:
 
     def reached(self, host: str) -> str:
         """Return the address that ``note_reached`` has last given to a host, or an empty string."""
-        name = self._names.get(host)
-        return name.reached if name is not None else host if is_address(host) else ""
+        return self._reached.get(host, host if is_address(host) else "")
 
     def note_reached(self, host: str, address: str) -> None:
-        """Record the address that one end of a new connection has."""
-        if (name := self._names.get(host)) is not None and name.reached != address:
-            name.reached = address
+        """Record the address that one end of a new connection to a peer has."""
+        if self.reached(host) != address:
+            self._reached[host] = address
             self.changes += 1
 
     def _entry(self, host: str) -> _Name:
