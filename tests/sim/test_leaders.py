@@ -190,6 +190,17 @@ def test_a_replica_that_has_missed_a_handover_takes_over_only_by_force(seed, vot
     served_by(world, SLOT, "n4")
 
 
+def test_a_primary_hands_no_slot_over_while_a_forced_replica_may_have_won(seed):
+    world = cluster_with_empty_shard(seed, quorum=False, validity_factor=0)
+    world.drops = lambda sender, receiver, message: sender == "n3" and type(message).__name__ != "AuthRequest"
+    assert world.order("n3", Failover(force=True)) == OK
+    world.until(lambda: world.view("n3").me.is_primary, 1, "n3 has won", every=0.005)
+    world.start(world.move_atomically(SLOT, "n0", "n1"))
+    served_by(world, SLOT, "n1")
+    assert any("Elected again" in line for line in world.hosts["n0"].logs)
+    assert world.view("n3").me.is_replica
+
+
 def test_the_voters_learn_of_a_handover_from_a_primary_that_has_lost_its_lease(seed):
     world = cluster_with_empty_shard(seed, quorum=False, validity_factor=0)
     isolate(world, "n4")

@@ -335,7 +335,8 @@ def _vote(core: Core, request: AuthRequest) -> None:
         primary.vote.counts_until, primary.vote.candidate = max(until, primary.vote.counts_until), candidate
         if not request.header.mflags & FORCEACK:
             primary.vote.opposed_until = primary.vote.counts_until
-    cast_vote(core, candidate, request.epoch, request.header.shard_id, until if request.header.mflags & FORCEACK else 0)
+    runs_until = until if request.header.mflags & FORCEACK else 0
+    cast_vote(core, candidate, request.epoch, request.header.shard_id, runs_until, request.header.offset)
 
 
 def _is_rival(core: Core, node: NodeId) -> bool:

@@ -49,6 +49,8 @@ class Election:
     """The epoch and the candidate of this node's last vote, by shard. A change of voters has the empty name."""
     running_until: dict[str, float] = field(default_factory=dict)
     """Until when this node's last vote in a manual failover counts, by shard."""
+    voted_offsets: dict[str, int] = field(default_factory=dict)
+    """The offset of the candidate that got this node's last vote, by shard."""
     challenged_in: int = 0
     """The greatest epoch in which another node has an open vote in this primary's shard."""
     complained_at: float = -inf
@@ -64,9 +66,9 @@ class Election:
         """Let this replica stand until that time, although its copy is not in the in-sync set."""
         self.called_until = until
 
-    def record_vote(self, shard: str, epoch: int, candidate: NodeId, running_until: float) -> None:
+    def record_vote(self, shard: str, epoch: int, candidate: NodeId, running_until: float, offset: int = 0) -> None:
         """This node has voted."""
-        self.running_until[shard] = running_until
+        self.running_until[shard], self.voted_offsets[shard] = running_until, offset
         self.last_votes[shard] = (epoch, candidate)
         if not shard:
             self.closed_epoch = epoch

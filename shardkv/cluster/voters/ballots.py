@@ -44,18 +44,28 @@ def _is_older(theirs: VoterList, mine: VoterList) -> bool:
     return theirs < mine
 
 
-def cast_vote(core: Core, candidate: NodeId, epoch: int, shard: str = "", until: float = 0.0) -> None:
-    """Record a vote, whose epoch is on disk before any message that follows. A manual failover runs ``until`` then."""
+def cast_vote(core: Core, candidate: NodeId, epoch: int, shard: str = "", until: float = 0.0, offset: int = 0) -> None:
+    """Record a vote, whose epoch is on disk before any message that follows. A manual failover runs ``until`` then.
+    ``offset`` is the candidate's."""
     if epoch > core.view.last_vote_epoch:
         core.set_view(core.view.but(last_vote_epoch=epoch))
     if shard and epoch > core.view.open_votes.get(shard, 0):
         core.set_view(core.view.but(open_votes={**core.view.open_votes, shard: epoch}))
-    core.election.record_vote(shard, epoch, candidate, until)
+    core.election.record_vote(shard, epoch, candidate, until, offset)
 
 
 def open_vote(core: Core, shard: str) -> int:
     """Return the epoch of this node's open vote in a shard, or 0. A manual failover that is still running does not
-    count, because its primary serves reads until the end."""
+    count, because its primary serves reads until the end. After FORCE that primary is not paused. So the vote counts as
+    soon as it begins a handover that the candidate lacks, and it cannot give away a slot that the winner will serve."""
     epoch = core.view.open_votes.get(shard, 0)
-    is_over = epoch and core.now >= core.election.running_until.get(shard, 0.0)
+    is_over = epoch and (core.now >= core.election.running_until.get(shard, 0.0) or _is_fenced_out(core, shard))
     return epoch if is_over and not core.has_older_electors(shard) else 0
+
+
+def _is_fenced_out(core: Core, shard: str) -> bool:
+    """Whether this node's last candidate in a shard is behind the fence of its leader (``migration/fencing.py``)."""
+    if (leader := core.view.leader_of(shard)) is None:
+        return False
+    fence = core.fence.offset if leader.id == core.view.myself else core.peers[leader.id].announced.fence
+    return core.election.voted_offsets.get(shard, 0) < fence
