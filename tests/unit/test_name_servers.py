@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from itertools import count
 from socket import gaierror
 from threading import Event
 from typing import Any, TypeAlias
@@ -11,6 +12,7 @@ import pytest
 import trio
 from shardkv_node.cluster import name_servers
 from shardkv_node.cluster.name_servers import NameServers
+from shardkv_node.process.resolver import CURRENT_SECONDS, Resolver
 
 Story: TypeAlias = Callable[[NameServers, trio.MemoryReceiveChannel[Any]], Awaitable[None]]
 
@@ -25,12 +27,12 @@ def play(monkeypatch: pytest.MonkeyPatch, answer: Callable[[str], list[str]], st
         news, told = trio.open_memory_channel[Any](100)
         async with trio.open_nursery() as nursery:
             servers = NameServers(news.send_nowait, lambda level, text: news.send_nowait(text))
-            nursery.start_soon(servers.run)
-            await trio.testing.wait_all_tasks_blocked()
+            servers.start(nursery)
             await story(servers, told)
             nursery.cancel_scope.cancel()
 
-    monkeypatch.setattr(name_servers, "getaddrinfo", resolve)
+    monkeypatch.setattr("socket.getaddrinfo", resolve)
+    monkeypatch.setattr(name_servers, "resolver", Resolver(clock=count(step=CURRENT_SECONDS).__next__))
     trio.run(main)
 
 
@@ -71,12 +73,12 @@ def test_an_unknown_name_is_logged_once(monkeypatch: pytest.MonkeyPatch) -> None
         heard = []
         while faults:
             servers.ask((("kv", 1),))
-            await trio.testing.wait_all_tasks_blocked(0.01)
-            servers.ask((("other", 2),))  # its result follows the first one's
-            while (news := await told.receive()) != (("10.0.0.1", 2),):
-                heard.append(news if isinstance(news, tuple) else news.rpartition(": ")[2])
+            while servers._asking:  # noqa: ASYNC110 - a lookup that repeats an error reports nothing
+                await trio.sleep(0.001)
+        while told.statistics().current_buffer_used:
+            news = told.receive_nowait()
+            heard.append(news if isinstance(news, tuple) else news.rpartition(": ")[2])
         why = "Name or service not known"
-        assert heard == [why, "label too long", (("10.0.0.1", 1),), why]
+        assert heard == [why, "not a valid address or host name", (("10.0.0.1", 1),), why]
 
-    monkeypatch.setattr(name_servers, "THREADS", 1)
     play(monkeypatch, answer, story)
