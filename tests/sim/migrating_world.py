@@ -129,11 +129,11 @@ class MigratingWorld(DurableWorld):
 
     def _command(self, name: str, order: Callable[[], AdminCommand], sender: str = "") -> Task:
         yield from self._arrive(name, sender)
-        machine = self.machine(name)
+        machine, effects = self.machine(name), self.hosts[name].effects
         if isinstance(self.order(name, order()), ReplyError):
             raise Broken
         self.progress += 1
-        yield from self._answer(name, sender, lambda: not machine.taking)
+        yield from self._answer(name, sender, lambda: effects.persisted and not machine.taking)
 
     # Data -----------------------------------------------------------------------------------------------------------
 
