@@ -76,7 +76,9 @@ def test_the_commands_of_the_manual_give_three_shards_with_a_copy_and_a_voter_on
 @pytest.mark.extended
 def test_the_clients_of_the_manual_connect_and_its_fourth_host_comes_and_goes(cluster):
     def assert_spread_over(hosts):
-        assert "warning" not in cluster.wait_until_healthy()
+        # A replica that has moved to another shard keeps its former files for a day.
+        said = cluster.wait_until_healthy()
+        assert said.count("warning") == said.count("keeps its data from before a full sync"), said
         assert [cluster.primaries_on(host) for host in hosts] == [1] * len(hosts)
         assert [len({node.split(":")[0] for node in shard}) for shard in cluster.shards()] == [3] * len(hosts)
         assert cluster.run(sys.executable, "-c", python) == "b'hello'"
