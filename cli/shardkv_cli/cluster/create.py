@@ -6,7 +6,6 @@ long time.
 
 from __future__ import annotations
 
-import ipaddress
 from collections.abc import Sequence
 from itertools import chain
 
@@ -36,11 +35,11 @@ async def examine(addresses: Sequence[Address], access: Access) -> list[Member]:
         twin = seen.setdefault(member.id, member)
         if twin is not member:
             faults.append(f"{twin.address} and {member.address} are the same node")
-    loopback = [member for member in members if ipaddress.ip_address(member.host.partition("%")[0]).is_loopback]
+    loopback = [member for member in members if member.is_loopback]
     if loopback and len(loopback) < len(members):
         faults.append(f"{loopback[0].address} is a loopback address, which the nodes of other hosts cannot reach")
     if faults:
-        raise Unchanged("; ".join(faults) + "")
+        raise Unchanged("; ".join(faults))
     return members
 
 

@@ -86,9 +86,9 @@ async def _introduce(seen: Survey, member: Member, primary: NodeReport | None, a
         # This tool may have reached the cluster at a loopback address, which means nothing on another host.
         host = first.address.host if first.address.host == member.host else first.host
         ip = await _ip_of(Address(host, first.address.port), access)
-        words = Member(first.line.id, Address(ip, first.address.port), first.line.bus_port).meeting
-        meet = partial(client.ask, *words)
-        if _is_loopback(ip) and not _is_loopback(member.host):  # A host often knows its own name as 127.0.1.1.
+        contact = Member(first.line.id, Address(ip, first.address.port), first.line.bus_port)
+        meet = partial(client.ask, *contact.meeting)
+        if contact.is_loopback and not member.is_loopback:  # A host often knows its own name as 127.0.1.1.
             meet = partial(friend.ask, *member.meeting)
         await meet()
         if access.password:
@@ -113,10 +113,6 @@ async def _introduce(seen: Survey, member: Member, primary: NodeReport | None, a
             await until(
                 "all nodes see the new replica", lambda: all_nodes_see(seen, access, member.id, primary.line.id)
             )
-
-
-def _is_loopback(ip: str) -> bool:
-    return ip_address(ip.partition("%")[0]).is_loopback
 
 
 async def _ip_of(place: Address, access: Access) -> str:

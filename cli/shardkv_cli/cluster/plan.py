@@ -23,6 +23,7 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from ipaddress import ip_address
 from itertools import chain, cycle, zip_longest
 from typing import TypeVar
 
@@ -60,6 +61,11 @@ class Member:
     def host(self) -> str:
         """What counts as "the same machine"."""
         return self.address.host
+
+    @property
+    def is_loopback(self) -> bool:
+        """Whether only its own host can reach it at this address."""
+        return ip_address(self.host.partition("%")[0]).is_loopback
 
     @property
     def meeting(self) -> tuple[str, ...]:

@@ -82,7 +82,7 @@ async def require_compatible(members: Sequence[Member], access: Access, *, repli
 
     nodes = all_or_first_failure(await each(members, inspect))
     if reasons := "; ".join(obstacles(nodes, replicas=replicas)):
-        raise Unchanged(f"{reasons}")
+        raise Unchanged(reasons)
     return [
         f"Warning: the bus port {member.bus_port} of {member.address} cannot be reached from here: {node.bus_problem}."
         for member, node in zip(members, nodes, strict=True)
