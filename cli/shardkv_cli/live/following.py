@@ -16,7 +16,7 @@ import trio
 
 from ..access import Access
 from ..client import connect
-from ..exits import Failure
+from ..exits import Failure, first_of
 from ..waiting import until
 from .functions import match_functions
 from .imported_keys import fingerprint
@@ -106,11 +106,24 @@ class Following:
         self.verified = False  #: the run has ended with a comparison that found nothing
         self.warnings: list[str] = []
         self._following = False  #: a signal is the regular end of the run
+        self._cutting_over = False
 
     async def run(self, *, wait: bool, hold: float | None, in_step: Callable[[ImportProgress], None]) -> None:
         """Follow until cancelled; with ``wait``, until the target is in sync; with ``hold``, until it has the last
         writes after pausing the source for that many seconds. ``in_step`` is called once. Raises Failure."""
         self.save()  # from here on the target may have data
+        try:
+            await self._follow(wait=wait, hold=hold, in_step=in_step)
+        except BaseExceptionGroup as group:
+            # Any task may be the first to notice why the cutover cannot take place.
+            failure = first_of(group, KeyboardInterrupt) or first_of(group, Failure)
+            if isinstance(failure, Failure) and self._cutting_over and not self.held:
+                raise Failure(
+                    f"{failure.message}; writes on the source have resumed, and no cutover took place"
+                ) from None
+            raise
+
+    async def _follow(self, *, wait: bool, hold: float | None, in_step: Callable[[ImportProgress], None]) -> None:
         async with trio.open_nursery() as nursery:
             try:
                 for gauge in self._gauges:
@@ -238,6 +251,7 @@ class Following:
 
     async def _hold(self, seconds: float) -> None:
         """Pause the source's writes and compare the last ones. On Failure the pause is lifted."""
+        self._cutting_over = True
         try:
             await self._compare_changes()  # it also finds a new primary
             async with pausing(self._access) as pause:
@@ -258,6 +272,5 @@ class Following:
                     raise trio.TooSlowError
                 self.warnings += pause.warnings
                 self.held = pause.is_complete = True
-        except (trio.TooSlowError, Failure) as error:
-            reason = error.message if isinstance(error, Failure) else "the last writes took too long to arrive"
-            raise Failure(f"{reason}; writes on the source have resumed, and no cutover took place") from None
+        except trio.TooSlowError:
+            raise Failure("the last writes took too long to arrive") from None

@@ -7,6 +7,7 @@ from functools import partial
 from pathlib import Path
 
 import pytest
+import trio
 from click.testing import Result
 from shardkv_cli.live import target
 from shardkv_cli.live.pausing import Pause
@@ -144,6 +145,23 @@ def test_a_vector_that_redis_does_not_replicate_arrives(
         before_the_pause(monkeypatch, lambda: send(old, "VADD v VALUES 2 9 1 element"))
         succeeds(bring(old, new, tmp_path, "--yes", "--hold", "60"))
         assert_equal(data_of([old]), data_of([new]))
+
+
+def test_a_difference_that_a_shard_finds_during_the_pause_ends_it(
+    old: Server, new: Server, run: Import, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def restart_and_wait(pause: Pause) -> None:
+        new.restart()
+        send(new, "SET own 1")
+        send(old, "CLIENT UNPAUSE; SET b 1; CLIENT PAUSE 600000 WRITE")  # The write makes the shard look at the target.
+        await trio.sleep_forever()
+
+    send(old, "SET a 1")
+    monkeypatch.setattr(Pause, "extend", restart_and_wait)
+    said = " ".join(fails(run("--hold", "600")).split())
+    assert "it may be another server" in said
+    assert "writes on the source have resumed, and no cutover took place" in said
+    send(old, "SET c 1")
 
 
 def test_a_restart_of_the_target_ends_the_pause(
