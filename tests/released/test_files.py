@@ -11,6 +11,7 @@ import pytest
 
 from tests.released.content import READS
 from tests.released.module_content import MODULE_READS, MODULE_WRITES
+from tests.released.rdb17_content import RDB17_READS
 from tests.released.routing import answered_by
 from tests.support.ports import free_port
 from tests.support.processes import Node, Server, wait_for
@@ -20,7 +21,7 @@ pytestmark = pytest.mark.wire
 DATA = Path(__file__).parent / "data"
 
 #: What must be read from the data of each release.
-CONTENTS = {"first": READS, "third": READS + MODULE_READS}
+CONTENTS = {"first": READS, "third": READS + MODULE_READS, "tenth": READS + MODULE_READS + RDB17_READS}
 
 Open = Callable[..., Node]
 
@@ -61,7 +62,9 @@ def test_a_node_finds_every_key_of_the_released_version(
     holds_everything(release, node)
     with node.client() as client:
         keys = {words[1] for words, _ in READS if words[0] != "FCALL"} - {"gone"}
-        if release == "third":
+        if release == "tenth":
+            keys |= {"guests", "blessed", "sparse", "narrow"}
+        if release != "first":
             keys |= {words[1] for words in MODULE_WRITES if not words[0].startswith("FT.")}
         assert client("DBSIZE") == len(keys)
         client.must("SELECT", 9)

@@ -1,6 +1,6 @@
-"""``python -m tests.released.write first`` (or ``third``): have a release write its data folders anew.
+"""``python -m tests.released.write first`` (or ``third``, ``tenth``): have a release write its data folders anew.
 
-They are in ``data/first`` and ``data/third``, one for each kind of thing that a user keeps:
+They are in ``data/first`` and so on, one for each kind of thing that a user keeps:
 
 =========== ===========================================================================
 ``snapshot`` ``dump.rdb``, with keys in databases 0 and 9
@@ -15,13 +15,16 @@ from __future__ import annotations
 import shutil
 import subprocess
 import sys
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
 from tests.released.content import WRITES, Words
 from tests.released.module_content import MODULE_WRITES
-from tests.released.released import ReleasedNode, ThirdReleasedNode
+from tests.released.rdb17_content import RDB17_WRITES
+from tests.released.released import ReleasedNode, TenthReleasedNode, ThirdReleasedNode
 from tests.released.routing import answered_by
 from tests.support.processes import wait_for
 
@@ -32,7 +35,7 @@ PORTS = (21001, 21002, 21003)
 
 class Release(NamedTuple):
     name: str
-    node: type[ReleasedNode]
+    node: Callable[..., ReleasedNode]
     writes: list[Words]
 
 
@@ -40,6 +43,11 @@ RELEASES = {
     "first": Release("first", ReleasedNode, WRITES),
     # In this order both the base of the AOF and its commands have values of modules.
     "third": Release("third", ThirdReleasedNode, [*MODULE_WRITES[:14], *WRITES, *MODULE_WRITES[14:]]),
+    "tenth": Release(
+        "tenth",
+        partial(TenthReleasedNode, bitmap_default_roaring="yes"),
+        [*RDB17_WRITES[:5], *MODULE_WRITES[:14], *WRITES, *MODULE_WRITES[14:], *RDB17_WRITES[5:]],
+    ),
 }
 
 
