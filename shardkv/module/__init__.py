@@ -1,6 +1,6 @@
 """Commands and data types in Python: everything that a module imports. The manual is docs/modules.md.
 
-The names in ``__all__`` keep their meaning within a major version of shardkv.
+The names in ``__all__`` keep their meaning in later versions of shardkv (docs/interfaces.md).
 """
 
 from ..config.kinds import Flag, Integer, Text
