@@ -198,6 +198,15 @@ def a_primary_has_its_disk_from_before_it_had_replicas(seed):
     assert value in world.final(0)
 
 
+def a_primary_has_its_disk_from_before_it_had_slots(seed):
+    world = World(seed, quorum=False)
+    disk, log = world.snapshot("n0")
+    value = world.acknowledge_a_write()
+    world.roll_back("n0", (disk.amend(disk.myself, slots=0), log))
+    world.await_service()
+    assert value in world.final(0)
+
+
 def given_up_nodes_return_and_are_introduced(seed):
     world = World(seed)
     world.crash("n0")
@@ -244,6 +253,7 @@ RULES = {
     a_replaced_primary_returns_after_its_successor_has_left: (leaders, "_learn_of_forgotten_successor", None),
     a_leader_has_its_disk_from_when_it_was_a_replica: (message_handling, "check_for_rollback", None),
     a_leader_has_its_disk_from_another_shard: (message_handling, "check_for_rollback", None),
+    a_primary_has_its_disk_from_before_it_had_slots: (message_handling, "check_for_rollback", None),
     a_primary_has_its_disk_from_before_it_had_replicas: (comparison, "_finds_forgotten_replicas", False),
     given_up_nodes_return_and_are_introduced: (message_handling, "keep_out", False),
 }
@@ -270,6 +280,16 @@ def test_a_replica_cannot_be_forced_to_take_over_in_the_middle_of_a_full_sync(se
     world.order("n1", Failover(force=True))
     world.wait(2)
     assert world.serving(0) == ["n0"]
+
+
+def test_a_new_copy_id_ends_the_term_and_the_won_comparison_of_the_old_copy(seed):
+    world = World(seed)
+    world.acknowledge_a_write()
+    core = world.machine("n0")._core
+    core.comparison.won = core.view.in_sync[core.view.me.shard_id].since
+    assert core.leadership.term
+    world.machine("n0").handle(replace(core.data, copy_id="f" * 40), core.now)
+    assert (core.leadership.term, core.comparison.won) == (0, None)
 
 
 def test_a_soft_reset_keeps_the_id_of_a_node_without_a_vote(seed):

@@ -20,9 +20,10 @@ from shardkv_cli.cluster.view import parse_nodes
 from tests.support.processes import wait_for
 from tests.support.production import TLS, Production
 
-pytestmark = [pytest.mark.wire, pytest.mark.long]
+pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
-BOTH_DURABILITIES = pytest.mark.parametrize("cluster", ["quorum", "local"], indirect=True)
+LONG = pytest.mark.long
+BOTH_DURABILITIES = pytest.mark.parametrize("cluster", ["quorum", pytest.param("local", marks=LONG)], indirect=True)
 
 
 class Shards(Production):
@@ -144,6 +145,7 @@ def test_a_host_that_is_down_is_replaced_and_reported_if_it_boots_again(cluster)
     kill(cluster.on(3))
     cluster.paste(cluster.diagnosis("3 of 3 shards serve", "the host 127.0.0.3 (3 nodes) is unreachable."))
     cluster.assert_recovered()
+    assert all("givenUp" in (node.folder / "nodes.conf").read_text() for node in cluster.on(1, 2))
     start(cluster.on(3))
     wait_for(lambda: f"not in the cluster: {replica.place}" in cluster.admin("check", cluster.seed), 60)
     kill(cluster.on(3))
@@ -240,7 +242,11 @@ def test_a_host_that_returns_while_recover_asks_is_not_given_up(cluster):
 
 @pytest.mark.parametrize(
     ("cluster", "step"),
-    [("quorum", "joins"), ("local", "becomes a replica"), ("quorum", "go from")],
+    [
+        ("quorum", "joins"),
+        pytest.param("local", "becomes a replica", marks=LONG),
+        pytest.param("quorum", "go from", marks=LONG),
+    ],
     indirect=["cluster"],
 )
 def test_an_interrupted_add_host_is_finished_from_another_machine(cluster, step):
