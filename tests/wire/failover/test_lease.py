@@ -39,16 +39,18 @@ def test_a_script_that_outlasts_the_lease_runs_to_its_end():
 
 @pytest.mark.parametrize("durability", ["quorum", "local"])
 def test_a_write_gets_its_turn_in_a_series_of_slow_reads(durability):
+    """A request that the node has read waits for only one of them. A pause makes sure that it has read the write."""
     with one_shard(durability=durability, busy_reply_threshold=60_000) as cluster, ExitStack() as stack:
         primary = cluster.primary_of("b")
         reader, writer = (stack.enter_context(Client(primary.host, primary.port, timeout=60)) for _ in range(2))
-        writer.must("PING")
-        # The node may renew its lease before it has read the write, so the write can miss its first turns.
-        script = f"if redis.call('EXISTS', KEYS[1]) == 1 then return 1 end {SPIN} return 0"
-        for _ in range(16):
-            reader.send("EVAL_RO", script, 1, "b")
+        ask(primary, "CLIENT PAUSE 60000 WRITE")
+        for _ in range(3):
+            reader.send("EVAL", f"if redis.call('EXISTS', KEYS[1]) == 1 then return 1 end {SPIN} return 0", 1, "b")
+        wait_for(lambda: says(primary, "INFO clients", "blocked_clients:1"))
         writer.send("INCR", "b")
-        assert ([reader.read() for _ in range(16)][-1], writer.read()) == (1, 1)
+        wait_for(lambda: says(primary, "INFO clients", "blocked_clients:2"))
+        ask(primary, "CLIENT UNPAUSE")
+        assert ([reader.read() for _ in range(3)], writer.read()) == ([0, 1, 1], 1)
 
 
 def test_a_primary_without_its_lease_refuses_writes_without_keys():
