@@ -1,15 +1,14 @@
-"""Fake cluster views for an in-process engine, without any other node."""
+"""Gives an in-process engine the state machine of a cluster whose other nodes do not run."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
+from random import Random
 from types import SimpleNamespace
 from typing import Any, cast
 
-from shardkv.cluster.failover.position import Position
-from shardkv.cluster.peers import Liveness
-from shardkv.cluster.phases import Phase, Standing
+from shardkv.cluster.machine import ClusterMachine
+from shardkv.cluster.settings import Settings
 from shardkv.cluster.topology.nodes import FAIL, MASTER, SLAVE, Node, bitmap_of_range
 from shardkv.cluster.topology.view import ClusterView
 from shardkv.engine.engine import Engine
@@ -17,23 +16,10 @@ from shardkv.engine.engine import Engine
 
 def paint(engine: Engine, view: ClusterView, jobs: Sequence[object] = ()) -> None:
     """Let an engine see this cluster, with these slot migrations."""
-    seen = {node: Liveness(keys=1000) for node in view.nodes}
-    machine = SimpleNamespace(
-        view=view,
-        liveness=lambda: seen,
-        messages_sent=dict[str, int],
-        messages_received=dict[str, int],
-        standing=Standing(Phase.SERVING),
-        position=Position(),
-        is_in_sync=True,
-        copies_in_sync=1,
-        has_rolled_back_primary=False,
-        lateness=0.0,
-        dropped_messages=0,
-    )
+    machine = ClusterMachine(view, Settings(), Random(0), 0.0)
     migrations = SimpleNamespace(slot_migrations=lambda: list(jobs))
     port = SimpleNamespace(
-        machine=machine, view=view, migrations=migrations, links_exceeded=lambda: 0, link_totals=lambda: (0, 0)
+        machine=machine, view=machine.view, migrations=migrations, links_exceeded=lambda: 0, link_totals=lambda: (0, 0)
     )
     engine.sharding.cluster = cast(Any, port)
 
@@ -54,4 +40,4 @@ def thirty_shards() -> ClusterView:
     )
     for shard in range(30):
         view = view.assign(ids[2 * shard], bitmap_of_range(shard * 546, shard * 546 + 545))
-    return replace(view.flag(ids[20], on=FAIL), state="fail")
+    return view.flag(ids[20], on=FAIL)
