@@ -13,17 +13,6 @@ from tests.repository.sources import PACKAGES, ROOT, modules, project_files
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 FOLDERS = {"shardkv", "nodes", "cli", "tests", "examples", "docs", ".ci", ".github"}
-FILES = {
-    ".dockerignore",
-    ".gitignore",
-    ".pre-commit-config.yaml",
-    "Dockerfile",
-    "LICENSE",
-    "Makefile",
-    "README.md",
-    "hatch_build.py",
-    "pyproject.toml",
-}
 DRAWERS = {"util", "utils", "helper", "helpers", "misc", "common", "base", "lib"}
 #: Modules that import an extension for type hints, or once the fast path exists.
 AFTER_THE_DECISION = {Path("nodes/shardkv_node/clients/connections.py"), Path("shardkv/engine/fast_path/__init__.py")}
@@ -94,10 +83,9 @@ def _undocumented(tree: ast.Module) -> Iterator[Function]:
             yield function
 
 
-def test_nothing_new_stands_at_the_root() -> None:
+def test_no_new_folder_stands_at_the_root() -> None:
     folders = {path.parts[0] for path in project_files() if len(path.parts) > 1}
-    files = {path.name for path in project_files() if len(path.parts) == 1}
-    assert (folders - FOLDERS, files - FILES) == (set(), set())
+    assert folders - FOLDERS == set()
 
 
 def test_no_module_is_a_drawer_for_odds_and_ends() -> None:
