@@ -9,12 +9,14 @@ BIN := $(VENV)/bin
 PIP_INSTALL := PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_ACTION=ignore PIP_NO_INPUT=1 $(BIN)/python -m pip install -qq
 PYTEST := $(BIN)/python -m pytest -q
 # Wire tests mostly wait. Each test module runs on one worker, so that its servers start only once.
-SUITE := HYPOTHESIS_PROFILE=ci $(PYTEST) -n 5 --dist loadfile --no-loadscope-reorder --second-try --durations 10
+SUITE := HYPOTHESIS_PROFILE=ci $(PYTEST) -n 5 --dist loadfile --no-loadscope-reorder --durations 10
 # Short tests come last, so that all workers finish together. The repository's tests are part of check.
 TESTS := $(addprefix tests/,released wire platforms faults compat bench support sim properties types modules unit spec)
+SAMPLE := $(shell grep '^tests/' tests/sample.txt)
 QUICK_TESTS := tests/sim/test_serving.py tests/sim/test_voter_rules.py tests/spec \
   $(addprefix tests/properties/test_,fast_path.py fast_path_handlers.py fast_path_quorum.py fast_path_replication.py)
 # These tests also run without any compiled module.
+PURE_SAMPLE := tests/wire/clients/test_node_clients.py tests/spec/test_strings.py
 PURE_TESTS := tests/wire/clients/test_node_sockets.py tests/wire/clients/test_node_clients.py tests/spec
 # Allow bytecode caching: recompiling three hundred modules doubles a node's start-up time.
 export PYTHONDONTWRITEBYTECODE :=
@@ -106,7 +108,7 @@ format: setup ## format the code
 # Caches the bytecode of the tests, which each worker would otherwise compile for itself.
 .PHONY: collected
 collected:
-	@$(PYTEST) --collect-only $(TESTS) >/dev/null || true  # the run reports what is wrong
+	@$(PYTEST) --collect-only $(SAMPLE) >/dev/null || true  # the run reports what is wrong
 
 # The shared fields are checked first, because a mismatch would crash the other tests.
 .PHONY: quick
@@ -115,17 +117,18 @@ quick: setup lint types ## about a minute: lint, types, shared fields, the comma
 	$(PYTEST) -n 2 -m "not long and not extended" $(QUICK_TESTS) $(ARGS)
 
 .PHONY: test
-test: tools ## all checks and tests that need no more than Redis 7.0
+test: tools ## five minutes: all checks, and a sample of every kind of test
 	@$(MAKE) --no-print-directory -j 3 types repository collected
-	$(SUITE) -m "not long and not extended" $(TESTS) $(ARGS)
-	SHARDKV_PURE=1 $(SUITE) -m "not long and not extended" $(PURE_TESTS) $(ARGS)
+	$(SUITE) -m "not long and not extended" $(SAMPLE) $(ARGS)
+	SHARDKV_PURE=1 $(PYTEST) -m "not long and not extended" $(PURE_SAMPLE) $(ARGS)
 
 .PHONY: test-all
 test-all: test test-extended ## everything that must pass before a commit lands
 
 .PHONY: test-extended
-test-extended: servers browser ## the rest of it: other servers and Pythons, a wheel, the browser, sanitizers, slow scenarios
-	$(SUITE) -m "extended and not long" tests/pythons tests/sanitizers $(TESTS) $(ARGS)
+test-extended: servers browser ## all other tests but the long ones, also with other servers and Pythons, a wheel, the browser and sanitizers
+	$(SUITE) -m "not long and (extended or not sample)" tests/pythons tests/sanitizers $(TESTS) $(ARGS)
+	SHARDKV_PURE=1 $(SUITE) -m "not long and not extended" $(PURE_TESTS) $(ARGS)
 
 .PHONY: sanitize
 sanitize: tools ## command tests, property tests, fuzzing and a node under load with ASan and UBSan (half an hour)
@@ -157,7 +160,11 @@ spec: setup ## command behaviour tests, in process
 
 .PHONY: sim
 sim: setup ## simulated clusters; NODES=1000 SEED=7 choose one
-	$(if $(SEED),SEED=$(SEED) )$(if $(NODES),NODES=$(NODES) )$(PYTEST) tests/sim $(ARGS)
+	$(if $(SEED),SEED=$(SEED) )$(if $(NODES),NODES=$(NODES) )$(PYTEST) -m "not long" tests/sim $(ARGS)
+
+.PHONY: sim-long
+sim-long: setup ## the simulations that take minutes
+	$(if $(SEED),SEED=$(SEED) )$(PYTEST) -m long tests/sim $(ARGS)
 
 .PHONY: model
 model: setup ## check the rules of quorum, leases and the handover of slots exhaustively with spin (minutes)

@@ -7,6 +7,7 @@ import os
 import random
 from collections.abc import Callable, Generator, Iterator
 from contextlib import ExitStack
+from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -24,7 +25,7 @@ settings.register_profile("ci", _common, max_examples=30, derandomize=True)
 settings.register_profile("search", _common, max_examples=1000)
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "dev"))
 
-# Workers and a second try inherit the seed. Not as SHARDKV_SEED, which also overrides the fixed seeds of some tests.
+# Workers inherit the seed. Not as SHARDKV_SEED, which also overrides the fixed seeds of some tests.
 _drawn = os.environ.setdefault("SHARDKV_DRAWN_SEED", str(random.SystemRandom().randrange(1 << 32)))
 SEED = int(os.environ.get("SHARDKV_SEED") or _drawn)
 
@@ -34,6 +35,9 @@ os.environ[WAIT_VARIABLE] = "60000"
 pytest_plugins = ["tests.support.failures"]
 
 
+_TESTS = Path(__file__).parent
+#: The files and folders whose tests ``make test`` runs.
+SAMPLE = {_TESTS.parent / line for line in (_TESTS / "sample.txt").read_text().split("\n") if line.startswith("tests/")}
 #: Fixtures that need what ``make test`` does not install.
 EXTENDED_FIXTURES = {"_valkey_process", "valkey_process", "_redis88_process", "_browser"}
 
@@ -48,8 +52,10 @@ def _is_additional_server(value: object) -> bool:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
-    """Mark the tests whose fixtures or parameters ask for a browser or an additional server."""
+    """Mark the tests of the sample, and those whose fixtures or parameters ask for a browser or another server."""
     for item in items:
+        if not SAMPLE.isdisjoint((item.path, *item.path.parents)):
+            item.add_marker(pytest.mark.sample)
         parameters = list(item.callspec.params.values()) if hasattr(item, "callspec") else []
         if EXTENDED_FIXTURES.intersection(item.fixturenames) or _is_additional_server(parameters):
             item.add_marker(pytest.mark.extended)

@@ -16,8 +16,6 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Final, Self
 
-from shardkv_testing.process import SlowStart
-
 from .browser_tools import chromium
 from .processes import wait_for
 
@@ -54,7 +52,6 @@ class Browser:
         self.requested: list[str] = []  #: URLs that the page requested
         self._number = 0
         self._read = b""
-        self._has_answered = False
         self._folder = tempfile.TemporaryDirectory(prefix="shardkv-browser-", ignore_cleanup_errors=True)
 
     def __enter__(self) -> Self:
@@ -150,12 +147,10 @@ class Browser:
         end = time.monotonic() + PATIENCE
         while b"\0" not in self._read:
             if not select.select([self._in], [], [], max(0, end - time.monotonic()))[0]:
-                fault = PageFault if self._has_answered else SlowStart
-                raise fault(f"the browser said nothing for {PATIENCE} seconds")
+                raise PageFault(f"the browser said nothing for {PATIENCE} seconds")
             data = os.read(self._in, 1 << 20)
             if not data:
                 raise PageFault("the browser has ended")
-            self._has_answered = True
             self._read += data
         line, _, self._read = self._read.partition(b"\0")
         message: dict[str, Any] = json.loads(line)

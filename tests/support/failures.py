@@ -1,8 +1,4 @@
-"""A pytest plugin that isolates failed tests and, with ``--second-try``, identifies flaky ones.
-
-A test that has failed because a process was slow to start is run once more, alone and with the same seed. If it passes
-then, it is listed as flaky with its first failure, and the run passes. No other failure gets a second try: a stuck
-election or a lost write also shows as a timeout, and would pass the next time. Nor does a test in which a node crashed.
+"""A pytest plugin that keeps a failed test from affecting the next ones, and shows the logs of nodes that have crashed.
 
 A test also fails if it leaves a replica whose data differ from its primary's (``copies.py``), unless it has the mark
 ``diverges``.
@@ -11,42 +7,27 @@ A test also fails if it leaves a replica whose data differ from its primary's (`
 from __future__ import annotations
 
 import gc
-import subprocess
 import sys
 import warnings
 from collections.abc import Generator
 from typing import Final
 
 import pytest
-from shardkv_testing.process import SlowStart
 
 from . import copies, processes
 
-#: More failures than this in one run are not chance.
-MOST_TRIES: Final = 10
-
 _CRASH: Final = "log of a crashed node"
 _FAILED: Final = pytest.StashKey[bool]()
-
-
-def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--second-try", action="store_true", help="run a test again if a process was slow to start")
-
-
-def pytest_configure(config: pytest.Config) -> None:
-    if config.getoption("--second-try") and not hasattr(config, "workerinput"):
-        config.pluginmanager.register(SecondTry())
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Note a failure and whether it is a slow start, and attach the logs of nodes that crashed during the test."""
+    """Note a failure, and attach the logs of nodes that crashed during the test."""
     report = yield
     if report.failed:
         item.stash[_FAILED] = True
-        report.slow_start = call.excinfo is not None and is_slow_start(call.excinfo.value)
     if _FAILED in item.stash:
         folder = (getattr(item, "funcargs", None) or {}).get("tmp_path")
         logs = [path.read_text(errors="replace") for path in folder.rglob("*.log") if path.is_file()] if folder else []
@@ -91,51 +72,3 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
                 vars(sys).pop(name, None)
             gc.collect()
     return result
-
-
-def is_slow_start(failure: BaseException | None) -> bool:
-    """Whether a failure is the slow start of a process, or was raised ``from`` one."""
-    return failure is not None and (isinstance(failure, SlowStart) or is_slow_start(failure.__cause__))
-
-
-class SecondTry:
-    """Runs the tests that failed by a slow start again, when all others have finished."""
-
-    def __init__(self) -> None:
-        self._failures: dict[str, str] = {}
-        self._final: set[str] = set()  #: those that get no second try
-        self._flaky: list[str] = []
-
-    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
-        if report.failed:
-            self._failures[report.nodeid] = report.longreprtext
-            self._final.add(report.nodeid)
-
-    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        if report.failed:
-            seeds = [text for title, text in report.sections if title == "random"]
-            self._failures.setdefault(report.nodeid, "\n".join([report.longreprtext, *seeds]))
-        wrong = report.failed and not getattr(report, "slow_start", False)
-        if wrong or any(title == _CRASH for title, _ in report.sections):
-            self._final.add(report.nodeid)
-
-    def pytest_sessionfinish(self, session: pytest.Session) -> None:
-        complete = session.exitstatus == pytest.ExitCode.TESTS_FAILED and not session.shouldfail
-        if not complete or not 0 < len(self._failures) <= MOST_TRIES:
-            return
-        tried = [test for test in self._failures if test not in self._final]
-        self._flaky = [test for test in tried if _passes_alone(test, session.config)]
-        if len(self._flaky) == len(self._failures):
-            session.exitstatus = pytest.ExitCode.OK
-
-    def pytest_unconfigure(self) -> None:
-        """Print the list last of all."""
-        for test in self._flaky:
-            print(f"FLAKY {test} passed on its second try. Its first failure:")
-            print("\n".join(f"    {line}" for line in self._failures[test].splitlines()[-20:]))
-
-
-def _passes_alone(test: str, config: pytest.Config) -> bool:
-    words = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", test]
-    done = subprocess.run(words, cwd=config.rootpath, capture_output=True, text=True, check=False)
-    return done.returncode == 0 and "1 passed" in done.stdout
