@@ -225,7 +225,8 @@ class MigratingWorld(DurableWorld):
 
     def move_keys(self, slot: int, source: str, target: str) -> Task:
         """What ``redis-cli --cluster reshard`` sends, and ``fix`` to finish it."""
-        if not self.view(target).me.slots >> slot & 1:
+        host = self.hosts[target]
+        if not (host.disk if host.machine is None else host.machine.view).me.slots >> slot & 1:
             yield from self._command(target, lambda: SetSlotImporting(slot, self.id(source)))
             yield from self._command(source, lambda: SetSlotMigrating(slot, self.id(target)))
         while True:

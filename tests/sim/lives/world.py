@@ -91,6 +91,7 @@ class LivingWorld(MigratingWorld):
         self._shard_of_key = {}
         self._shard_of_ballot = {}
         self._elected_at = {}  #: when each shard last had an election, and the winner
+        self._renewed_for = {}  #: by shard, for how long after that election the former primary could renew its lease
         self._served = defaultdict(lambda: (0, 0.0))
         self._report_at, self._values = defaultdict(float), count(1)
         self._snapshots = {}  #: by replica, the snapshot that is on its way
@@ -183,6 +184,7 @@ class LivingWorld(MigratingWorld):
     def _reply(self, host, reply):
         reply.operation.ended = self.now
         moment, winner = self._elected_at.get(self.shard_of(host.name), (0.0, ""))
+        moment += self._renewed_for.get(self.shard_of(host.name), 0.0)
         if winner != host.name and self.now < moment + self.shape.node_timeout and not reply.operation.reads:
             self.excused.add(reply.operation.value)  # The former primary's lease has not ended yet.
 
@@ -299,6 +301,8 @@ class LivingWorld(MigratingWorld):
             self._report_progress(host)
         before, records, state = host.machine.view.me, host.machine.view.in_sync, self.stores[host.name].state
         last_vote, is_discarded = host.machine.view.last_vote_epoch, self.stores[host.name].is_discarded
+        core = host.machine._core  # The votes of a manual failover keep no voter from backing the primary.
+        vote_seconds = core.election.candidacy.vote_seconds if core.election.candidacy and core.manual.ordered else 0.0
         super()._handle(host, event)
         me = host.machine.view.me
         if host.machine.view.last_vote_epoch != last_vote:
@@ -312,6 +316,7 @@ class LivingWorld(MigratingWorld):
             if state is not None and state.shard != me.shard_id:
                 raise Violation(f"{host.name} is elected with the data of another shard")
             self._elected_at[me.shard_id] = self.now, host.name
+            self._renewed_for[me.shard_id] = vote_seconds
             self._excuse_what_it_lacks(host.name)
         has_left = me.shard_id != before.shard_id and before.is_primary and me.is_replica
         if has_left and self._was_empty(host.name, before):
