@@ -18,6 +18,7 @@ from shardkv.cluster.orders import (
     Failover,
     ForgetNode,
     GiveUpNode,
+    MeetNode,
     Replicate,
     ResetNode,
     SetVoters,
@@ -324,6 +325,43 @@ def test_a_voter_with_slots_on_a_disk_from_before_it_joined_stops_serving(seed):
     disk, log = world.installed["n2"]
     world.roll_back("n2", (disk.amend(disk.myself, slots=1), log))
     world.until(lambda: world.machine("n2").standing.phase is Phase.GIVEN_UP, 5 * NODE_TIMEOUT, "it stops")
+
+
+def test_a_primary_without_a_vote_on_a_disk_from_before_it_joined_stops_serving(seed):
+    world = World(seed, nodes=4, replicas=3, quorum=False, require_full_coverage=False)
+    assert world.order("n1", SetVoters(tuple(sorted(map(world.id, ("n1", "n2", "n3")))))) == OK
+    world.acknowledge_a_write()
+    disk, log = world.installed["n0"]
+    world.roll_back("n0", (disk.amend(disk.myself, slots=1), log))
+    world.await_service()
+    assert world.machine("n0").standing.phase is Phase.GIVEN_UP
+    assert world.serving(0) != ["n0"]
+
+
+@pytest.mark.parametrize("was_elected", [False, True])
+def test_an_unfinished_handshake_hides_an_older_disk_only_if_the_node_may_be_joining(seed, was_elected):
+    world = World(seed, nodes=4, replicas=3, quorum=False)
+    assert world.order("n1", SetVoters(tuple(sorted(map(world.id, ("n1", "n2", "n3")))))) == OK
+    world.acknowledge_a_write()
+    disk = world.installed["n0"][0].amend(world.id("n0"), slots=1, config_epoch=world.view("n0").me.config_epoch)
+    for name in ("n1", "n0") if was_elected else ():
+        world.fail_over_to(name)
+        world.wait(2)
+    world.roll_back("n0", (disk, []))
+    assert world.order("n0", MeetNode("10.9.9.9", 7000, 17000)) == OK
+    world.wait(NODE_TIMEOUT / 2)
+    assert world.view("n0").is_given_up == was_elected
+
+
+def test_a_manual_failover_waits_for_the_lease_of_a_primary_that_was_replaced_by_force(seed):
+    world = World(seed, quorum=False)
+    world.acknowledge_a_write()
+    world.partition(["n0"], ["n1", "n2"])
+    world.order("n1", Failover(force=True))
+    world.until(lambda: world.view("n2").me.primary == world.id("n1"), 1, "n1 is elected", every=0.01)
+    assert world.order("n2", Failover()) == OK
+    world.until(lambda: "n2" in world.serving(0), 5, "n2 takes over", every=0.01)
+    assert world.serving(0) == ["n2"]
 
 
 def test_a_replica_takes_no_snapshot_from_a_primary_that_has_forgotten_its_election(seed):

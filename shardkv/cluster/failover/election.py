@@ -367,6 +367,8 @@ def _refusal(core: Core, request: AuthRequest) -> str:
         return reason
     if not forced and header.offset < core.peers[primary.id].announced.fence:
         return "it has missed a handover of slots. CLUSTER FAILOVER FORCE takes over regardless"
+    if forced and (reason := _backs_a_predecessor(core, primary, candidate)):
+        return reason
     if _voted_for_another(core, primary.id, candidate):
         return "I recently voted for another replica of its primary"
     if (owner := outranking_owner(core, header)) is not None:
@@ -376,6 +378,13 @@ def _refusal(core: Core, request: AuthRequest) -> str:
 
 def _backs_another(core: Core, primary: Node, candidate: NodeId) -> str:
     return core.promises.reason_to_refuse(primary.shard_id, candidate, core.now)
+
+
+def _backs_a_predecessor(core: Core, primary: Node, candidate: NodeId) -> str:
+    """The winner of a manual failover serves at once, because its primary is paused (``_count``). That is safe only if
+    no earlier primary still has a lease."""
+    is_another = core.view.voter_list.ids and _backs_another(core, primary, candidate)
+    return _backs_another(core, primary, primary.id) if is_another else ""
 
 
 def _has_more_data(core: Core, primary: NodeId, header: Header) -> str:

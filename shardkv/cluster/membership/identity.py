@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Header
+from ..topology.nodes import HANDSHAKE
 from ..topology.view import ClusterView
 from .given_up import record_given_up
 
@@ -32,12 +33,20 @@ def take_new_id(core: Core) -> None:
 
 
 def check_own_records(core: Core, header: Header) -> None:
-    """Handle a ping that names this node as a voter, although it knows no other node. Its disk is then from before it
-    joined. If it has slots, it must not go on serving their old keys."""
+    """Handle a ping that names this node as a voter, or comes from the shard of its slots, although it knows no other
+    node. Its disk is then from before it joined. If it has slots, the voters replace it, and it must not go on serving
+    their old keys."""
     view, voters = core.view, header.voters
-    if core.peers or voters is None or view.myself not in voters.ids or voters.epoch <= view.current_epoch:
+    if voters is None or voters.epoch <= view.current_epoch:
         return
-    core.log("warning", "This node is a voter of a cluster that it does not remember. Is its disk an older one?")
+    is_from_own_shard = bool(view.me.slots) and header.shard_id == view.me.shard_id
+    if not (view.myself in voters.ids or is_from_own_shard):
+        return
+    # A node with an unfinished handshake may be joining just now. That cannot explain a later election in its shard.
+    is_outdated = is_from_own_shard and header.config_epoch > view.me.config_epoch
+    if any(not (is_outdated and view.nodes[peer].flags & HANDSHAKE) for peer in core.peers):
+        return
+    core.log("warning", "This node belongs to a cluster that it does not remember. Is its disk an older one?")
     if view.me.slots:
         record_given_up(core, [view.myself])
     else:
