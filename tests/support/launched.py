@@ -30,7 +30,7 @@ from .production import CREATE, PAGE, TLS, configuration
 from .wire import Client
 
 INSTALL, LAUNCH = blocks(PAGE, "text", "## Starting the nodes")[:2]
-_EXPORTS: Final = "".join(re.findall(r"^export .*\n", CREATE, re.MULTILINE))
+EXPORTS: Final = "".join(re.findall(r"^export .*\n", CREATE, re.MULTILINE))
 _BIN: Final = Path(sys.executable).parent
 
 
@@ -141,7 +141,7 @@ class Launched:
 
     def follow(self, code: str) -> str:
         """Run a block of the page in bash, answer its question with yes, and return what it prints."""
-        return self.run("bash", "-ec", self.localized(_EXPORTS + code), answers="y\n")
+        return self.run("bash", "-ec", self.localized(EXPORTS + code), answers="y\n")
 
     def create(self) -> str:
         return self.follow(CREATE)
