@@ -60,8 +60,8 @@ def test_the_first_steps_connect_as_the_page_on_deploying_does() -> None:
 def test_the_commands_for_the_critical_alerts_run() -> None:
     commands = set(re.findall(r"`(shardkv-admin [^`]*10\.0\.0\.1[^`]*)`", PARTS["Critical alerts"]))
     with Production() as cluster:
-        cluster.follow("\n".join(f"until {command}" for command in sorted(commands)))
-        assert cluster.primary().ask("CONFIG", "GET", "maxclients") == [b"maxclients", b"20000"]
+        cluster.follow("\n".join(f"until {command}" for command in sorted(commands)), {"NUMBER": 500})
+        assert cluster.primary().ask("CONFIG", "GET", "maxclients") == [b"maxclients", b"500"]
 
 
 def pattern_of(shown: str) -> str:
