@@ -171,11 +171,13 @@ class Core:
 
     @property
     def needs_lease(self) -> bool:
-        """Whether this node is a primary that has slots, or that a replica could replace."""
+        """Whether this node is a primary that has slots, or that a replica could replace. It still counts as one while
+        it is about to take slots, because a replica may have replaced it and declined them."""
         view, me = self.view, self.view.me
         if me.slots or me.is_replica:
             return bool(me.slots)
-        return bool(view.shard_mates and view.assigned) and not self.has_older_electors(me.shard_id)
+        is_replaceable = (view.shard_mates and view.assigned) or (self.leases.was_needed and self.succession.taking)
+        return bool(is_replaceable) and not self.has_older_electors(me.shard_id)
 
     def has_older_electors(self, shard: str) -> bool:
         """Whether a voter or a node of a shard runs a version before 0.9.0. Such a version elects only replicas of
@@ -186,7 +188,7 @@ class Core:
     @property
     def replicated_state(self) -> SlotState | None:
         """The last slot state of this primary that its replicas are known to have."""
-        is_alone = self.replies.order.copies == () and not self.view.replicas_of(self.view.myself)
+        is_alone = self.replies.order.copies == () and not self.view.shard_mates
         return self.succession.state if is_alone else self.data.replicated
 
     @property

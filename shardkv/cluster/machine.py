@@ -275,9 +275,9 @@ class ClusterMachine:
 
     @property
     def is_alone(self) -> bool:
-        """Whether this node knows no other node of its shard. It has compared its data with none of them then, and so
-        gives none a full sync."""
-        return not self.view.shard_mates
+        """Whether this node knows no other node of its shard, or has yet to hear from the first ones. It has compared
+        its data with none of them then, and so gives none a full sync."""
+        return self._core.comparison.is_alone or not self.view.shard_mates
 
     def why_keep_copy(self, source: SlotState | None) -> str:
         """Return why this node must not load a snapshot with this slot state, or an empty string (``copies.py``)."""

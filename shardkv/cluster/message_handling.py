@@ -366,7 +366,8 @@ def _identify(core: Core, event: Received, header: Header) -> bool:
         peer = core.recognise(about, met)
         core.log("verbose", f"Handshake with node {header.sender} completed.")
         peer.arrivals.last = core.now
-        peer.announced.offset = header.offset
+        peer.announced.offset, peer.announced.keys = header.offset, header.keys
+        peer.announced.position = header.position
         peer.announced.knows_voters = header.voters is not None
         peer.announced.is_before_0_9 = header.version < LEADERS_VERSION
         learn_current_epoch(core, header)

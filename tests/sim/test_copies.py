@@ -199,6 +199,20 @@ def a_primary_has_its_disk_from_before_it_had_replicas(seed):
     assert value in world.final(0)
 
 
+def a_primary_meets_the_replica_that_it_has_forgotten(seed):
+    world = World(seed, replicas=1, quorum=False)
+    value = world.acknowledge_a_write()
+    me = world.view("n0").me
+    world.drops = lambda sender, receiver, message: receiver == "n0" and type(message).__name__ != "Pong"
+    world.roll_back("n0", (world.installed["n0"][0].amend(me.id, slots=me.slots, config_epoch=me.config_epoch), []))
+    world.wait(0.1)
+    world.meet("n0", "n1")
+    world.wait(0.5)
+    world.drops = lambda sender, receiver, message: False
+    world.await_service()
+    assert value in world.final(0)
+
+
 def a_primary_has_its_disk_from_before_it_had_slots(seed):
     world = World(seed, quorum=False)
     disk, log = world.snapshot("n0")
@@ -256,6 +270,7 @@ RULES = {
     a_leader_has_its_disk_from_another_shard: (message_handling, "check_for_rollback", None),
     a_primary_has_its_disk_from_before_it_had_slots: (message_handling, "check_for_rollback", None),
     a_primary_has_its_disk_from_before_it_had_replicas: (comparison, "_finds_forgotten_replicas", False),
+    a_primary_meets_the_replica_that_it_has_forgotten: (comparison, "_finds_forgotten_replicas", False),
     given_up_nodes_return_and_are_introduced: (message_handling, "keep_out", False),
 }
 

@@ -190,6 +190,35 @@ def test_a_replica_that_has_missed_a_handover_takes_over_only_by_force(seed, vot
     served_by(world, SLOT, "n4")
 
 
+def test_a_former_primary_that_has_missed_a_handover_is_not_elected(seed):
+    """Its successor has not heard that it has become a replica."""
+    world = cluster_with_empty_shard(seed, quorum=False, validity_factor=0)
+    isolate(world, "n1")
+    served_by(world, SECOND, "n4")
+    world.heal()
+    world.drops = lambda sender, receiver, message: (sender, receiver) == ("n1", "n4")
+    follows(world, "n1", "n4")
+    world.until(lambda: world.stores["n1"].log == world.stores["n4"].log, 10, "n1 has a copy")
+    world.partition(["n1"], ["n4"])
+    move(world, SLOT, "n0", "n4")
+    world.wait(0.5)
+    assert world.view("n4").nodes[world.id("n1")].is_primary
+    world.crash("n4")
+    world.wait(4 * NODE_TIMEOUT)
+    assert world.view("n1").me.is_replica
+
+
+def test_a_replaced_target_takes_no_slot_after_its_shard_has_been_emptied(seed):
+    world = cluster_with_empty_shard(seed, quorum=False)
+    core, slots = world.machine("n1")._core, world.view("n1").me.slots
+    isolate(world, "n1")
+    world.wait(2 * NODE_TIMEOUT)
+    core.succession.begin_taking(1 << SLOT, [world.id("n0")])
+    core.set_view(core.view.assign(world.id("n2"), slots).follow(world.id("n4"), world.id("n2")))
+    world.wait(2 * NODE_TIMEOUT)
+    assert not world.view("n1").me.slots
+
+
 def test_a_primary_hands_no_slot_over_while_a_forced_replica_may_have_won(seed):
     world = cluster_with_empty_shard(seed, quorum=False, validity_factor=0)
     world.drops = lambda sender, receiver, message: sender == "n3" and type(message).__name__ != "AuthRequest"

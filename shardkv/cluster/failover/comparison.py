@@ -52,11 +52,14 @@ def compare(core: Core) -> None:
 
 def _finds_forgotten_replicas(core: Core) -> bool:
     """Whether the first replicas of which this node hears have data of its shard already. Its disk is then from before
-    they joined, and it had no reason to compare at its start."""
-    if not (core.comparison.is_alone and core.view.shard_mates):
+    they joined, and it had no reason to compare at its start. Gossip tells no position, so this waits for a message of
+    each replica."""
+    if not (core.comparison.is_alone and (mates := core.view.shard_mates)):
         return False
-    core.comparison.is_alone = False
-    return any(_position(core.peers[node.id]).term for node in core.view.shard_mates)
+    have_data = any(_position(core.peers[node.id]).term for node in mates)
+    is_waiting = any(not (core.peers[node.id].arrivals.last or node.flags & FAILING) for node in mates)
+    core.comparison.is_alone = is_waiting and not have_data
+    return have_data
 
 
 def _is_unproven(core: Core) -> bool:

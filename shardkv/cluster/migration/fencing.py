@@ -33,7 +33,8 @@ def state_of_successors(core: Core) -> SlotState | None:
 
 
 def _needs_fence(core: Core) -> bool:
-    return not core.settings.quorum and core.needs_lease and any(node.is_replica for node in core.view.shard_mates)
+    """A former primary counts too. It may have become a replica before this node has heard of that."""
+    return not core.settings.quorum and core.needs_lease and bool(core.view.shard_mates)
 
 
 def raise_fence(core: Core, offset: int) -> None:
