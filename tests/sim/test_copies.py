@@ -342,19 +342,9 @@ def test_a_voter_with_slots_on_a_disk_from_before_it_joined_stops_serving(seed):
     world.until(lambda: world.machine("n2").standing.phase is Phase.GIVEN_UP, 5 * NODE_TIMEOUT, "it stops")
 
 
-def test_a_primary_without_a_vote_on_a_disk_from_before_it_joined_stops_serving(seed):
-    world = World(seed, nodes=4, replicas=3, quorum=False, require_full_coverage=False)
-    assert world.order("n1", SetVoters(tuple(sorted(map(world.id, ("n1", "n2", "n3")))))) == OK
-    world.acknowledge_a_write()
-    disk, log = world.installed["n0"]
-    world.roll_back("n0", (disk.amend(disk.myself, slots=1), log))
-    world.await_service()
-    assert world.machine("n0").standing.phase is Phase.GIVEN_UP
-    assert world.serving(0) != ["n0"]
-
-
+@pytest.mark.parametrize("is_meeting", [False, True])
 @pytest.mark.parametrize("was_elected", [False, True])
-def test_an_unfinished_handshake_hides_an_older_disk_only_if_the_node_may_be_joining(seed, was_elected):
+def test_a_primary_without_a_vote_or_peers_stops_once_it_hears_of_a_later_election(seed, was_elected, is_meeting):
     world = World(seed, nodes=4, replicas=3, quorum=False)
     assert world.order("n1", SetVoters(tuple(sorted(map(world.id, ("n1", "n2", "n3")))))) == OK
     world.acknowledge_a_write()
@@ -363,9 +353,23 @@ def test_an_unfinished_handshake_hides_an_older_disk_only_if_the_node_may_be_joi
         world.fail_over_to(name)
         world.wait(2)
     world.roll_back("n0", (disk, []))
-    assert world.order("n0", MeetNode("10.9.9.9", 7000, 17000)) == OK
+    if is_meeting:
+        assert world.order("n0", MeetNode("10.9.9.9", 7000, 17000)) == OK
     world.wait(NODE_TIMEOUT / 2)
     assert world.view("n0").is_given_up == was_elected
+
+
+def test_a_primary_that_the_operator_has_split_off_with_its_own_voters_keeps_serving(seed):
+    world = World(seed, nodes=4, replicas=3, quorum=False)
+    others = tuple(sorted(map(world.id, ("n1", "n2", "n3"))))
+    world.partition(["n0"], ["n1", "n2", "n3"])
+    for order in (SetVoters((world.id("n0"),), force=True), *map(ForgetNode, others)):
+        assert world.order("n0", order) == OK
+    world.until(lambda: len(world.serving(0)) == 2, 10 * NODE_TIMEOUT, "both parts serve")
+    assert world.order("n1", SetVoters(others, force=True)) == OK
+    world.heal()
+    world.wait(3 * NODE_TIMEOUT)
+    assert "n0" in world.serving(0)
 
 
 def test_a_manual_failover_waits_for_the_lease_of_a_primary_that_was_replaced_by_force(seed):

@@ -33,21 +33,20 @@ def take_new_id(core: Core) -> None:
 
 
 def check_own_records(core: Core, header: Header) -> None:
-    """Handle a ping that names this node as a voter, or comes from the shard of its slots, although it knows no other
-    node. Its disk is then from before it joined. If it has slots, the voters replace it, and it must not go on serving
-    their old keys."""
-    view, voters = core.view, header.voters
+    """Handle a ping that names this node as a voter, or shows a later election in the shard of its slots, although it
+    knows no other node. Its disk is then from before it joined. If it has slots, it must not go on serving their old
+    keys."""
+    view, me, voters = core.view, core.view.me, header.voters
     if voters is None or voters.epoch <= view.current_epoch:
         return
-    is_from_own_shard = bool(view.me.slots) and header.shard_id == view.me.shard_id
-    if not (view.myself in voters.ids or is_from_own_shard):
-        return
-    # A node with an unfinished handshake may be joining just now. That cannot explain a later election in its shard.
-    is_outdated = is_from_own_shard and header.config_epoch > view.me.config_epoch
-    if any(not (is_outdated and view.nodes[peer].flags & HANDSHAKE) for peer in core.peers):
+    is_named = me.id in voters.ids and not core.peers
+    is_later = header.shard_id == me.shard_id and header.config_epoch > me.config_epoch
+    is_outdated = is_later and me.slots and not view.voter_list.ids  # A node with voters was split off on purpose.
+    # An unfinished handshake may mean that a node is joining just now, but that explains no later election.
+    if not (is_named or (is_outdated and all(view.nodes[peer].flags & HANDSHAKE for peer in core.peers))):
         return
     core.log("warning", "This node belongs to a cluster that it does not remember. Is its disk an older one?")
-    if view.me.slots:
+    if me.slots:
         record_given_up(core, [view.myself])
     else:
         take_new_id(core)

@@ -57,7 +57,8 @@ def cast_vote(core: Core, candidate: NodeId, epoch: int, shard: str = "", until:
 def open_vote(core: Core, shard: str) -> int:
     """Return the epoch of this node's open vote in a shard, or 0. A manual failover that is still running does not
     count, because its primary serves reads until the end. After FORCE that primary is not paused. So the vote counts as
-    soon as it begins a handover that the candidate lacks, and it cannot give away a slot that the winner will serve."""
+    soon as it begins a handover that the candidate lacks. With a voter list, it therefore cannot give away a slot that
+    the winner will serve."""
     epoch = core.view.open_votes.get(shard, 0)
     is_over = epoch and (core.now >= core.election.running_until.get(shard, 0.0) or _is_fenced_out(core, shard))
     return epoch if is_over and not core.has_older_electors(shard) else 0

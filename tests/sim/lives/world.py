@@ -301,8 +301,9 @@ class LivingWorld(MigratingWorld):
             self._report_progress(host)
         before, records, state = host.machine.view.me, host.machine.view.in_sync, self.stores[host.name].state
         last_vote, is_discarded = host.machine.view.last_vote_epoch, self.stores[host.name].is_discarded
-        core = host.machine._core  # The votes of a manual failover keep no voter from backing the primary.
-        vote_seconds = core.election.candidacy.vote_seconds if core.election.candidacy and core.manual.ordered else 0.0
+        core = host.machine._core  # The votes of a forced failover keep no voter from backing the primary.
+        is_forced = core.election.candidacy and core.manual.ordered and core.manual.paused_until == -inf
+        vote_seconds = core.election.candidacy.vote_seconds if is_forced else 0.0
         super()._handle(host, event)
         me = host.machine.view.me
         if host.machine.view.last_vote_epoch != last_vote:
