@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Mapping
 from importlib import import_module
-from importlib.machinery import ModuleSpec
+from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
 from typing import Any
 
@@ -28,7 +28,10 @@ class _OldPaths:
 
 
 _OLD_PATHS = _OldPaths()
-sys.meta_path.insert(0, _OLD_PATHS)  # Otherwise a module of a moved package would be loaded a second time.
+# It must come before PathFinder, which would load a module of a moved package a second time. It must not come first,
+# because tools such as pyfakefs expect to find their own hook there when they remove it.
+_finders: list[object] = [*sys.meta_path, PathFinder]
+sys.meta_path.insert(_finders.index(PathFinder), _OLD_PATHS)
 
 
 def keep_old_paths(package: str, folder: str, names: Mapping[str, str]) -> None:
