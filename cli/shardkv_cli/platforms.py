@@ -74,6 +74,15 @@ def start_time(pid: int) -> str | None:
     return None if len(shown) < 2 or shown[0].startswith("Z") else shown[1].strip()
 
 
+def is_stopped(pid: int) -> bool:
+    """Whether a process has been stopped by a signal. This also works for one that is not a child."""
+    if _has_proc():
+        with suppress(FileNotFoundError, ProcessLookupError):
+            return (_PROC / f"{pid}/stat").read_text("utf-8", "replace").rpartition(")")[2].split()[0] in "Tt"
+        return False
+    return _output("ps", "-o", "stat=", "-p", str(pid)).strip().startswith("T")
+
+
 def listener_on(port: int) -> str | None:
     """Names the process that listens on a TCP port, if this user can see it."""
     if _has_proc():

@@ -102,6 +102,8 @@ class Spawner:
     def _next(self, timeout: float | None) -> dict[str, Any]:
         """The next message, or an empty one on timeout. Records node exits. Raises OSError at EOF."""
         while b"\n" not in self._lines:
+            if self._socket.fileno() < 0:
+                raise ConnectionResetError("closed")
             if not _readable([self._socket.fileno()], timeout):
                 return {}
             data = self._socket.recv(65536)

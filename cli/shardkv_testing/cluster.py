@@ -13,6 +13,7 @@ from shardkv_cli.cluster.single_endpoint import SINGLE_ENDPOINT
 from shardkv.errors import ReplyError
 from shardkv.keyspace.slots import SLOT_COUNT
 
+from .fake_files import real_files
 from .keys import slot_of
 from .ports import free_port
 from .process import START_SECONDS, TRIES, ServerFault, Started, wait_for, wait_for_start
@@ -125,6 +126,7 @@ class Cluster(Started):
         ]
         self._shards = shards
         self._endpoint, self._endpoint_port = endpoint or bool(endpoint_port), endpoint_port
+        self._earlier_endpoint_ports: list[int] = []
         #: Whether a primary that has lost its last slot follows the one that has taken it.
         self._follow = str(self.options.get("cluster-allow-replica-migration", "yes")).lower() in ("yes", "true")
         self.tampered = False  #: its nodes or slots have changed
@@ -148,16 +150,29 @@ class Cluster(Started):
             for node in self.nodes:
                 node.kill()
                 node.move(free_port())
+                self._earlier_endpoint_ports = []
                 node.tampered = False
         raise ServerFault(f"no free ports\n{self.log}")
+
+    def take_over(self, earlier: Cluster) -> None:
+        """Before the start: end a cluster with the same options at once, and take its ports."""
+        for node, old in zip(self.nodes, earlier.nodes, strict=False):
+            node.take_over(old)
+        earlier.stop()
+        self._earlier_endpoint_ports = [old.endpoint_port for old in earlier.nodes]
 
     def _all_answer(self) -> bool:
         return all(node.answers() for node in self.nodes)
 
+    @real_files()
     def _introduce(self) -> None:
         """Write each node's nodes.conf with all members and slots."""
+        earlier = iter(self._earlier_endpoint_ports)
         for number, node in enumerate(self.nodes if self._endpoint else ()):
-            node.options["endpoint-port"] = self._endpoint_port + number if self._endpoint_port else free_port()
+            if self._endpoint_port:
+                node.options["endpoint-port"] = self._endpoint_port + number
+            else:
+                node.options["endpoint-port"] = next(earlier, 0) or free_port()
         places = [Place(node.id, node.host, node.port) for node in self.nodes]
         for node, text in zip(self.nodes, newborn_files(places, self._shards), strict=True):
             (node.folder / "nodes.conf").write_text(text)

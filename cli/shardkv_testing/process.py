@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import signal
 import subprocess
@@ -13,8 +14,11 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Self
 
+from shardkv_cli.launcher.processes import identify
+from shardkv_cli.platforms import is_stopped
 from shardkv_cli.spawner import Spawner
 
+from .fake_files import real_files
 from .platforms import monotonic
 from .ports import BUS_OFFSET, free_port
 
@@ -61,15 +65,23 @@ class Forked:
     def __init__(
         self, spawner: Callable[[], Spawner], words: list[str], output: Path, path: list[str] | None = None
     ) -> None:
-        """``spawner`` is called for each use, since a fork of this process must not share one. Raises SpawnFault."""
-        self._spawner = spawner
-        self.pid = spawner().spawn(words, str(output.absolute()), path)
+        """Raises SpawnFault."""
+        self._spawner = spawner()
+        self.pid = self._spawner.spawn(words, str(output.absolute()), path)
         self.returncode: int | None = None
+        self._identity = identify(self.pid)
+
+    @property
+    def _is_inherited(self) -> bool:
+        """Whether this is a fork of the process that started it. A fork must not use its parent's spawner."""
+        return self._spawner.owner != os.getpid()
 
     def poll(self) -> int | None:
-        """The exit code, or None while it runs."""
-        if self.returncode is None:
-            self.returncode = self._spawner().ended(self.pid)
+        """The exit code, or None while it runs. A fork cannot learn the code, and gets that of a killed process."""
+        if self.returncode is None and not self._is_inherited:
+            self.returncode = self._spawner.ended(self.pid)
+        elif self.returncode is None and not self._exists():
+            self.returncode = -signal.SIGKILL
         return self.returncode
 
     def wait(self, timeout: float | None = None) -> int:
@@ -83,12 +95,34 @@ class Forked:
 
     def send_signal(self, number: Signals) -> None:
         """After SIGSTOP it has stopped when this returns."""
-        if self.poll() is None:
-            self._spawner().signal(self.pid, number)
+        if self.poll() is not None:
+            return
+        if not self._is_inherited:
+            self._spawner.signal(self.pid, number)
+            return
+        with suppress(ProcessLookupError):
+            os.kill(self.pid, number)
+        if number == signal.SIGSTOP:
+            with real_files():
+                wait_for(lambda: is_stopped(self.pid) or not self._exists(), STOP_SECONDS, "the node is paused")
+
+    @real_files()
+    def _exists(self) -> bool:
+        """Whether the process is still there. One that has no identity may be ending and still hold its port, until
+        the spawner reaps it."""
+        if (identity := identify(self.pid)) is not None:
+            return identity == self._identity
+        try:
+            os.kill(self.pid, 0)
+        except OSError:
+            return False
+        return True
 
 
 class Started(ABC):
-    """A server or cluster that runs for the duration of a ``with`` block."""
+    """A server or cluster that runs for the duration of a ``with`` block. A fork that leaves the block lets it run."""
+
+    _entered_by: int | None = None
 
     @abstractmethod
     def start(self) -> Self:
@@ -100,10 +134,10 @@ class Started(ABC):
 
     @abstractmethod
     def wipe(self) -> bool:
-        """Delete all keys, scripts and functions; False if more than those may have changed, and it should not be used
-        for another test."""
+        """Delete all keys, scripts and functions; False if it is known that more than those has changed."""
 
     def __enter__(self) -> Self:
+        self._entered_by = os.getpid()
         try:
             return self.start()
         except BaseException:
@@ -111,7 +145,8 @@ class Started(ABC):
             raise
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
-        self.stop()
+        if self._entered_by in (None, os.getpid()):
+            self.stop()
 
 
 class ServerProcess(Started):
@@ -120,12 +155,13 @@ class ServerProcess(Started):
 
     host = "127.0.0.1"
 
+    @real_files()
     def __init__(self, port: int | None = None, folder: Path | None = None) -> None:
         self.port = self._free_port() if port is None else port
         self.folder = folder or Path(tempfile.mkdtemp(prefix="shardkv-"))
         self.process: subprocess.Popen[bytes] | Forked | None = None  #: the latest
         self.pid: int | None = None
-        self.tampered = False  #: a fault was injected, so later tests must not reuse it
+        self.tampered = False  #: a fault was injected, which ``wipe`` cannot undo
         self._port_is_ours, self._folder_is_ours = port is None, folder is None
 
     _free_port = staticmethod(free_port)
@@ -147,7 +183,8 @@ class ServerProcess(Started):
     def log(self) -> str:
         """All that it has written to its log so far."""
         try:
-            return self.log_path.read_text("utf-8", "replace")
+            with real_files():
+                return self.log_path.read_text("utf-8", "replace")
         except OSError:
             return ""
 
@@ -175,6 +212,7 @@ class ServerProcess(Started):
         self.kill()
         raise ServerFault(f"the node on port {self.port} did not start: it has ended\n{self.log}")
 
+    @real_files()
     def begin(self) -> None:
         """Start it and return at once. Raises ServerFault."""
         self.process = self._launch()
@@ -206,7 +244,8 @@ class ServerProcess(Started):
         """Stop it gracefully and remove its temporary folder."""
         self.terminate()
         if self._folder_is_ours:
-            shutil.rmtree(self.folder, ignore_errors=True)
+            with real_files():
+                shutil.rmtree(self.folder, ignore_errors=True)
 
     def kill(self) -> None:
         """End the process at once, as a crash would (SIGKILL)."""

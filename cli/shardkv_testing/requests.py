@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import socket
 from typing import Any, Final
 
@@ -20,6 +21,7 @@ class Requests:
         self._address = (host, port)
         self._password = password
         self._socket: socket.socket | None = None
+        self._process = os.getpid()
         self._reader = Reader(replyError=ReplyError, encoding="utf-8", errors="surrogateescape")
 
     def __call__(self, *words: bytes | str | int) -> Any:
@@ -40,6 +42,9 @@ class Requests:
         return [self._reply() for _ in requests]
 
     def _connect(self) -> socket.socket:
+        if self._process != os.getpid():  # a fork must not read the replies of its parent
+            self._process = os.getpid()
+            self.close()
         if self._socket is None:
             self._socket = socket.create_connection(self._address, timeout=PATIENCE)
             self._reader = Reader(replyError=ReplyError, encoding="utf-8", errors="surrogateescape")

@@ -7,6 +7,7 @@ import os
 import sys
 import time
 from collections.abc import Iterator, MutableMapping
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from shardkv_cli.platforms import NO_NODES
@@ -84,6 +85,16 @@ class Server(ServerProcess):
         self.request.close()
         NODE_ADDRESSES.discard(f"{self.host}:{self.port}")
         self.port, self.request = port, Requests(self.host, port, self.password)
+
+    def take_over(self, earlier: Server) -> None:
+        """Before the start: end a node with the same options at once, remove its folder, and take its port."""
+        if "dir" in earlier.options:  # The files in the user's folder stay, so they must hold no keys.
+            with suppress(OSError, ReplyError):
+                earlier.wipe()
+        else:
+            earlier.kill()
+        earlier.stop()
+        self.move(earlier.port)
 
     def stop(self) -> None:
         """Stop the node gracefully and remove its folder."""
