@@ -26,6 +26,7 @@ if TYPE_CHECKING:
         async_client,
         client,
         simulate,
+        use_own_engines,
     )
 
 __version__ = "0.10.0"
@@ -48,6 +49,7 @@ __all__ = [
     "async_client",
     "client",
     "simulate",
+    "use_own_engines",
 ]
 _NAMES = frozenset(__all__)
 if not TYPE_CHECKING:

@@ -7,6 +7,7 @@ All of it is reached as ``shardkv.Server``, ``shardkv.Cluster``, ``shardkv.clien
 from __future__ import annotations
 
 import gc
+import sys
 from importlib import import_module
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, Final
@@ -14,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from .clock import Clock
     from .cluster import Cluster
-    from .in_process import InProcess
+    from .in_process import InProcess, use_own_engines
     from .redis_clients import AsyncConnection, AsyncRedis, Connection, Redis, async_client, client
     from .server import Server, ServerFault
     from .simulation import Simulation, simulate
@@ -38,6 +39,7 @@ _MODULES: Final = {
     "async_client": "redis_clients",
     "client": "redis_clients",
     "simulate": "simulation",
+    "use_own_engines": "in_process",
 }
 
 __all__ = [
@@ -58,6 +60,7 @@ __all__ = [
     "async_client",
     "client",
     "simulate",
+    "use_own_engines",
 ]
 if not TYPE_CHECKING:
     del __all__  # at run time it depends on which client libraries are installed
@@ -70,10 +73,15 @@ def __getattr__(name: str) -> Any:
     module = _MODULES.get(name)
     if module is None:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    if f"{__name__}.{module}" in sys.modules:
+        return getattr(import_module(f".{module}", __name__), name)
+    from .fake_files import real_files
+
     collecting = gc.isenabled()
     gc.disable()  # importing the engine makes no garbage, and collections would take a tenth of the time
     try:
-        return getattr(import_module(f".{module}", __name__), name)
+        with real_files():
+            return getattr(import_module(f".{module}", __name__), name)
     except ModuleNotFoundError as missing:
         library = (missing.name or "").partition(".")[0]
         if library not in ("redis", "valkey"):

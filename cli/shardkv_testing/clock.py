@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
+from typing import Any
 
 
 def _system_time() -> float:
@@ -20,10 +21,14 @@ class Clock:
         self._ahead = 0.0  #: seconds ahead of ``source``
         self._frozen: float | None = None
         self.changed: Callable[[], None] = lambda: None  #: called when a test has moved, stopped or started it
+        #: In a forked process this calls a member of the parent's clock, which is the one that the engine reads.
+        self.original: Callable[..., Any] | None = None
 
     @property
     def seconds(self) -> float:
         """Unix time."""
+        if self.original is not None:
+            return float(self.original("seconds"))
         return self._source() + self._ahead if self._frozen is None else self._frozen
 
     @property
@@ -39,12 +44,12 @@ class Clock:
     @property
     def frozen(self) -> bool:
         """Whether it is stopped."""
-        return self._frozen is not None
+        return self._frozen is not None if self.original is None else bool(self.original("frozen"))
 
     @property
     def manual(self) -> bool:
         """Whether timeouts follow this clock alone and ignore real time: it is frozen, or has a source of its own."""
-        return self._frozen is not None or self._source is not _system_time
+        return self.frozen or self._source is not _system_time
 
     def advance(self, span: timedelta | float = 0, /, **units: float) -> None:
         """Advance by a span, in seconds or in units that ``timedelta`` knows: ``advance(minutes=2)``. Raises ValueError
@@ -52,7 +57,9 @@ class Clock:
         step = (span if isinstance(span, timedelta) else timedelta(seconds=span)) + timedelta(**units)
         if step < timedelta():
             raise ValueError(f"the clock of an engine cannot go back (by {-step})")
-        if self._frozen is None:
+        if self.original is not None:
+            self.original("advance", step.total_seconds())
+        elif self._frozen is None:
             self._ahead += step.total_seconds()
         else:
             self._frozen += step.total_seconds()
@@ -61,16 +68,24 @@ class Clock:
     def freeze(self) -> None:
         """Stop until ``resume``; only ``advance`` moves it. A blocking command (BLPOP) then waits for a push or for the
         clock to be advanced."""
-        self._frozen = self.seconds
+        if self.original is not None:
+            self.original("freeze")
+        else:
+            self._frozen = self.seconds
         self.changed()
 
     def resume(self) -> None:
         """Continue from the current time."""
-        if self._frozen is not None:
+        if self.original is not None:
+            self.original("resume")
+            self.changed()
+        elif self._frozen is not None:
             self._ahead = self._frozen - self._source()
             self._frozen = None
             self.changed()
 
     def reset(self) -> None:
         """Return to the source's time. That may go backwards, so use it only before emptying the engine."""
+        if self.original is not None:
+            self.original("reset")
         self._ahead, self._frozen = 0.0, None

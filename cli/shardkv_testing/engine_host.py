@@ -3,19 +3,16 @@
 from __future__ import annotations
 
 import errno
-import gc
 import os
-import time
-import weakref
 from collections import deque
 from collections.abc import Callable, Mapping
-from functools import partial
 from math import inf
-from threading import Condition, Event, RLock, Thread
-from typing import TYPE_CHECKING, Final, cast
+from random import Random
+from typing import TYPE_CHECKING, Final
 
 from shardkv.config import cmdline
 from shardkv.engine.embedded import NoWorld
+from shardkv.engine.engine import Engine
 from shardkv.engine.fast_path import make_fast_path
 from shardkv.engine.modules.tables import load_config
 from shardkv.errors import ReplyError
@@ -23,10 +20,12 @@ from shardkv.resp.encoder import encode
 from shardkv.resp.parser import RequestParser
 from shardkv.state.world import Facts
 
-from . import reuse
+from .atomic import Turns
 from .clock import Clock
 from .options import words_of
+from .platforms import monotonic, process_id
 from .timeouts import RealTimeouts
+from .unpatched import sleep, start_thread
 
 if TYPE_CHECKING:
     from shardkv.state.session import Session
@@ -57,7 +56,7 @@ class Client:
         self.came = came
         self.unread: deque[bytes] = deque()
         self.ended = False
-        self.polls = False  #: it waits in an event loop or on a descriptor, not in ``EngineHost.wait``
+        self.polls = False  #: it waits in an event loop or on a descriptor, not in ``EngineSocket.wait``
 
     @property
     def needs_timer(self) -> bool:
@@ -66,76 +65,80 @@ class Client:
         return self.polls and bool(session.held or session.subscribed or session.tracking is not None)
 
 
+class _ShortLivedEngine(Engine):
+    """Tests make many engines and send few commands to each."""
+
+    short_lived = True
+
+
 class EngineHost:
-    """Executes requests, wakes blocked clients and handles timeouts."""
+    """Executes requests, wakes blocked clients and handles timeouts. Whatever touches the engine takes a turn."""
 
     def __init__(self, clock: Clock, seed: int, options: Mapping[str, object]) -> None:
         """``seed`` controls randomness (SPOP). ``options`` are those of a node. Raises ConfigFault for others."""
-        self.clock = clock
-        self.process = os.getpid()
-        self.reachable = True
-        self.lock = RLock()
-        self.news = Condition(self.lock)  #: signalled when a client has data to read
-        self.log: deque[str] = deque(maxlen=LOG_LINES)
+        self.clock, self.seed, self.options = clock, seed, options
         self._lines = list(cmdline.parse(words_of(options)).lines) if options else []
-        self.clients: dict[Session, Client] = {}
-        self._seed = seed
-        self._is_default = not (options or seed)  #: any engine with default options will do
-        self._expired_at = 0  #: when the expire cycle last ran
-        self._passed_at = 0  #: when ``_pass_time`` last had work
-        self._timer: Thread | None = None
-        self._running = False  #: the thread that holds the lock is inside the engine
-        self._leaving: list[Client] = []  #: closed meanwhile, by the garbage collector or a signal handler
-        self._adopt(None)
-        # No reference cycles: the engine is to be free for the next test as soon as its last client is gone.
-        clock.changed = partial(_clock_moved, weakref.ref(self))
+        self._begin()
+        clock.changed = self.moved
 
-    def _adopt(self, engine: reuse.ReusableEngine | None) -> None:
-        """Start with a wiped engine: this one, or else a spare one, or else a new one."""
-        engine = engine or (reuse.take() if self._is_default else None)
-        self.engine = engine = engine or reuse.ReusableEngine(load_config(self._lines), _World(self), self._seed)
-        self._world = cast("_World", engine.world)
-        self._world.engine = engine
+    def _begin(self) -> None:
+        self.process = os.getpid()
+        self.turns = Turns(self._stop_script)
+        self.reachable = True
+        self.log: deque[str] = deque(maxlen=LOG_LINES)
+        self.clients: dict[Session, Client] = {}
+        self._has_timer = False
+        self._leaving: list[Client] = []  #: closed in the middle of a request
+        self._make_engine()
+
+    def _make_engine(self) -> None:
+        world = _World(self)
+        world.engine = engine = _ShortLivedEngine(load_config(self._lines), world, Random(self.seed), monotonic)
+        self.engine, self._world = engine, world
+        self._used = False
         self._until_fast_path: float = FAST_PATH_AFTER
-        self._own()
         self._timeouts = RealTimeouts(engine)
-        self._expired_at = self._passed_at = self.clock.milliseconds
+        self._expired_at = self.clock.milliseconds  #: when the expire cycle last ran
+        self._passed_at = self._expired_at  #: when ``_pass_time`` last had work
         engine.time.begin(self._passed_at)
-        if engine.config.cluster_enabled and engine.sharding.cluster is None:
+        if engine.config.cluster_enabled:
             from .lone_cluster import LoneCluster  # slow to import, and rarely needed
 
-            LoneCluster(engine, self.clock, self._seed)
-
-    def _own(self) -> None:
-        """Keep the engine until this host is garbage collected."""
-        self._world.attach(self)
-        reusable = self.engine if self._is_default else None
-        self._ownership = weakref.finalize(self, reuse.retire, id(self), reusable, self.process)
-        self._ownership.atexit = False
-
-    def _check_ownership(self) -> None:
-        """The ``__del__`` of an object that is collected along with this host may still send commands."""
-        if not self._ownership.alive:
-            if self._is_default and not reuse.reclaim(id(self), self.engine):
-                raise ConnectionResetError(errno.ECONNRESET, "the engine has been garbage collected")
-            self._own()
+            LoneCluster(engine, self.clock, self.seed)
 
     def reset(self) -> None:
-        """Restore the initial state: no clients, keys or scripts, and the original options."""
-        with self.lock:
-            self._check_ownership()
-            self.set_reachable(False)
-            self.reachable = True
+        """Close all connections, and continue with a new engine."""
+        self.turns.run(self._reset)
+
+    def _reset(self) -> None:
+        self._set_reachable(False)
+        self.reachable = True
+        if self._used:
             self.log.clear()
-            self._ownership.detach()
-            self._adopt(self.engine if reuse.wipe(self.engine) else None)
+            self._make_engine()
+
+    def stop_sharing(self) -> None:
+        """In a forked process: continue with a new engine of its own. The copied one may be in any state."""
+        for client in self.clients.values():
+            client.ended = True
+            client.unread.clear()
+        self.clock.original = None
+        self.clock.reset()
+        self._begin()
+
+    def _stop_script(self) -> bool:
+        script = self.engine.scripts.running
+        if script is None or script.killed:
+            return False
+        self.engine.scripts.overtime.abandon()
+        return True
 
     # ---- clients
 
     @property
     def forked(self) -> bool:
         """Whether this is a forked process's copy, which must not be used."""
-        return os.getpid() != self.process
+        return (process_id.known or os.getpid()) != self.process
 
     @property
     def has_logins(self) -> bool:
@@ -150,35 +153,40 @@ class EngineHost:
 
     def set_reachable(self, reachable: bool) -> None:
         """End an outage, or begin one, which closes all connections."""
-        with self.lock:
-            self.reachable = reachable
-            if not reachable:
-                for client in list(self.clients.values()):
-                    self.disconnect(client)
+        self.turns.run(self._set_reachable, reachable)
+
+    def _set_reachable(self, reachable: bool) -> None:
+        self.reachable = reachable
+        if not reachable:
+            self._leaving += self.clients.values()
+            self._settle()
 
     def connect(self, came: Callable[[], None]) -> Client:
         """A new client. Raises ConnectionRefusedError during an outage."""
-        with self.lock:
-            if not self.reachable:
-                raise ConnectionRefusedError(errno.ECONNREFUSED, "Connection refused (the engine's connected is False)")
-            self._check_ownership()
-            self.engine.time.begin(self.clock.milliseconds)
-            number = self.engine.clients.next_session
-            session = self.engine.clients.open(address=f"127.0.0.1:{number}", local_address="127.0.0.1:0")
-            client = self.clients[session] = Client(self, session, came)
-            return client
+        return self.turns.run(self._connect, came)
+
+    def _connect(self, came: Callable[[], None]) -> Client:
+        if not self.reachable:
+            raise ConnectionRefusedError(errno.ECONNREFUSED, "Connection refused (the engine's connected is False)")
+        self._used = True
+        self.engine.time.begin(self.clock.milliseconds)
+        number = self.engine.clients.next_session
+        session = self.engine.clients.open(address=f"127.0.0.1:{number}", local_address="127.0.0.1:0")
+        client = self.clients[session] = Client(self, session, came)
+        return client
 
     def disconnect(self, client: Client) -> None:
         """A client has closed its connection."""
-        if self.forked or client.ended:
+        if client.ended or self.forked:
             return
-        with self.lock:
-            if not self._ownership.alive:
-                client.ended = True
-            elif self._running:
-                self._leaving.append(client)
-            else:
-                self._run(self.drop, client)
+        if self.turns.inside:
+            self._leaving.append(client)
+        else:
+            self.turns.run(self._disconnect, client)
+
+    def _disconnect(self, client: Client) -> None:
+        self._leaving.append(client)
+        self._settle()
 
     def drop(self, client: Client) -> None:
         """End a connection from inside the engine."""
@@ -192,31 +200,20 @@ class EngineHost:
         """Run what a client has sent. Raises BrokenPipeError if its connection has ended or is another process's."""
         if self.forked:
             raise BrokenPipeError(errno.EPIPE, "the connection belongs to the parent process")
-        with self.lock:
-            if client.ended:
-                raise BrokenPipeError(errno.EPIPE, "the connection has been closed by the engine")
-            self._run(self._execute, client, data, self._running)
-            if client.polls:
-                self.keep_time_for(client)
+        self.turns.run(self._receive, client, data)
 
-    def _run(self, work: Callable[..., None], *arguments: object) -> None:
-        """Enter the engine and hand out the replies. The caller holds the lock."""
-        self._check_ownership()
-        outer, self._running = self._running, True
-        try:
-            work(*arguments)
-            self._settle()
-            while self._leaving and not outer:
-                self.drop(self._leaving.pop())
-                self._settle()
-        finally:
-            self._running = outer
+    def _receive(self, client: Client, data: bytes) -> None:
+        if client.ended:
+            raise BrokenPipeError(errno.EPIPE, "the connection has been closed by the engine")
+        self._execute(client, data)
+        self._settle()
+        if client.polls:
+            self.keep_time_for(client)
 
-    def _execute(self, client: Client, data: bytes, nested: bool) -> None:
-        """``nested``: a finalizer or a signal handler has interrupted another request."""
+    def _execute(self, client: Client, data: bytes) -> None:
         self._pass_time()
         session, parser, engine = client.session, client.parser, self.engine
-        if self._until_fast_path <= 0 and not nested and parser.between_requests and parser.authenticated:
+        if self._until_fast_path <= 0 and parser.between_requests and parser.authenticated:
             data = self._feed_fast_path(session, data)
         if data and (requests := parser.feed(data)):
             self._until_fast_path -= len(requests)
@@ -239,16 +236,17 @@ class EngineHost:
             return data
         if len(data) > self.engine.config.proto_max_bulk_len:  # only the parser enforces that limit
             return data
-        collecting = gc.isenabled()
-        gc.disable()  # a finalizer could delete a key while the fast path holds a borrowed reference to its value
-        try:
-            return fast_path.feed(session, data)
-        finally:
-            if collecting:
-                gc.enable()
+        return fast_path.feed(session, data)
 
     def _settle(self) -> None:
-        """Resume woken clients and deliver replies."""
+        """Deliver replies, and end the connections that have been closed."""
+        self._deliver()
+        while self._leaving:
+            self.drop(self._leaving.pop())
+            self._deliver()
+
+    def _deliver(self) -> None:
+        """Resume woken clients and hand out their replies."""
         engine, woken = self.engine, self._world.woken
         answered: dict[Session, None] = {}
         while woken:
@@ -268,7 +266,7 @@ class EngineHost:
                 session.out.clear()
                 client.came()
             if session.close_after_reply:
-                self.disconnect(client)
+                self._leaving.append(client)
         if engine.keys.databases.free(_never):
             engine.keys.databases.free(_never)
 
@@ -276,20 +274,32 @@ class EngineHost:
 
     def moved(self) -> None:
         """After the clock has moved, process expiries and timeouts and wake waiting clients."""
-        with self.lock:
-            self._expired_at = self._passed_at = 0
-            self._timeouts = RealTimeouts(self.engine)
-            self.look()
-            for session in list(self.clients):
-                self._timeouts.track(session)
-            self.news.notify_all()
+        if not self.forked:
+            self.turns.run(self._moved)
 
-    def look(self) -> None:
-        """Process expiries and timeouts that are due."""
-        with self.lock:
-            self._run(self._pass_time)
-            if not self.clock.manual:
-                self._run(self._timeouts.expire)
+    def _moved(self) -> None:
+        self._used = True
+        self._expired_at = self._passed_at = 0
+        self._timeouts = RealTimeouts(self.engine)
+        self._look()
+        for session, client in list(self.clients.items()):
+            self._timeouts.track(session)
+            client.came()
+
+    def look(self) -> float:
+        """Process expiries and timeouts that are due. Returns the seconds after which to look again."""
+        return self.turns.run(self._look)
+
+    def _look(self) -> float:
+        self._pass_time()
+        self._settle()
+        if not self.clock.manual:
+            self._timeouts.expire()
+            self._settle()
+        deadline = self.engine.deadline
+        if deadline is None or self.clock.frozen:
+            return LOOK_SECONDS
+        return min(LOOK_SECONDS, max(0.0, (deadline - self.clock.milliseconds) / 1000))
 
     def _pass_time(self) -> None:
         engine, now = self.engine, self.clock.milliseconds
@@ -310,34 +320,22 @@ class EngineHost:
         engine.time.begin(now)
 
     def keep_time_for(self, client: Client) -> None:
-        """Start the timer thread if a client needs it. The caller holds the lock."""
-        if self._timer is None and client.needs_timer:
-            self._timer = Thread(target=self._keep_time, name="shardkv clock", daemon=True)
-            self._timer.start()
+        """Start the timer thread if a client needs it. The caller has the turn."""
+        if not self._has_timer and client.needs_timer:
+            start_thread(self._keep_time)
+            self._has_timer = True
 
     def _keep_time(self) -> None:
-        pause = Event()  # tests mock time.sleep
-        while not pause.wait(TIMER_SECONDS):
-            with self.lock:
-                if not any(client.needs_timer for client in list(self.clients.values())):
-                    self._timer = None
-                    return
-                self.look()
+        sleep(TIMER_SECONDS)
+        while self.turns.run(self._look_for_clients):
+            sleep(TIMER_SECONDS)
 
-    def wait(self, seconds: float | None) -> None:
-        """Release the lock until there is new data or the timeout passes (None: until the next check of expiries)."""
-        with self.news:
-            pause = LOOK_SECONDS if seconds is None else min(LOOK_SECONDS, seconds)
-            deadline = self.engine.deadline
-            if deadline is not None and not self.clock.frozen:
-                pause = min(pause, max(0.0, (deadline - self.clock.milliseconds) / 1000))
-            self.news.wait(pause)
-            self.look()
-
-
-def _clock_moved(reference: weakref.ref[EngineHost]) -> None:
-    if (host := reference()) is not None:
-        host.moved()
+    def _look_for_clients(self) -> bool:
+        """Returns whether the timer thread is still needed."""
+        self._has_timer = any(client.needs_timer for client in self.clients.values())
+        if self._has_timer:
+            self._look()
+        return self._has_timer
 
 
 def _never() -> bool:
@@ -351,12 +349,8 @@ class _World(NoWorld):
 
     def __init__(self, host: EngineHost) -> None:
         super().__init__()
-        self.attach(host)
-
-    def attach(self, host: EngineHost) -> None:
-        """Serve this host, without keeping it alive."""
         self.woken = {}
-        self._host: EngineHost = weakref.proxy(host)
+        self._host = host
         self._started = host.clock.milliseconds
 
     def wake(self, session: Session) -> None:
@@ -380,7 +374,9 @@ class _World(NoWorld):
 
     def sleep(self, seconds: float) -> None:
         """DEBUG SLEEP, which blocks all clients."""
-        time.sleep(seconds)
+        until = monotonic() + seconds
+        while (left := until - monotonic()) > 0:
+            sleep(min(left, LOOK_SECONDS))  # in steps, between which an overdue signal is handled
 
     def microseconds(self) -> int:
         """The time of the test's clock."""

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 from contextlib import AbstractContextManager
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Self
 
 import shardkv  # it imports a client class, and with it redis-py or valkey-py, at its first use
 
-from . import forks
+from . import forks, workers
 from .clock import Clock
 from .engine_host import EngineHost
+from .fake_files import import_ahead, real_files
 from .listener import listen
 from .options import node_options
-from .redirect import redirect
+from .redirect import redirect, replace_remote_engines
 
 if TYPE_CHECKING:
     from redis.cluster import RedisCluster
@@ -26,7 +28,9 @@ class InProcess:
     def __init__(self, *, clock: Clock | None = None, seed: int = 0, **options: object) -> None:
         """``seed`` controls randomness (SPOP, RANDOMKEY). Raises ConfigFault for a bad option."""
         self.clock = clock or Clock()
-        self._host = EngineHost(self.clock, seed, node_options(options))
+        import_ahead()
+        with real_files():
+            self._host = EngineHost(self.clock, seed, node_options(options))
         forks.share(self._host)
 
     def __deepcopy__(self, memo: object) -> Self:
@@ -41,16 +45,16 @@ class InProcess:
     @property
     def log(self) -> list[str]:
         """The last lines of its log."""
-        return list(self._host.log)
+        return list(forks.control(self._host, "log.copy"))
 
     @property
     def connected(self) -> bool:
         """Set it to False for an outage: connections are closed and new ones refused. The data stay."""
-        return self._host.reachable
+        return bool(forks.control(self._host, "reachable"))
 
     @connected.setter
     def connected(self, connected: bool) -> None:
-        self._host.set_reachable(connected)
+        forks.control(self._host, "set_reachable", bool(connected))
 
     def client(self, **arguments: Any) -> shardkv.Redis:
         """A ``redis.Redis``. ``arguments`` are redis-py's: ``decode_responses=True``, ``db=1`` ..."""
@@ -90,7 +94,7 @@ class InProcess:
         """Restore the initial state: connected, without clients, keys or scripts, with the original options and
         clock."""
         self.clock.reset()
-        self._host.reset()
+        forks.control(self._host, "reset")
 
     def redirect(self, *addresses: str) -> AbstractContextManager[None]:
         """Inside the block, new connections of redis-py and valkey-py to ``addresses`` (``"cache:6379"``) reach this
@@ -100,7 +104,27 @@ class InProcess:
 
     def listen(self, port: int = 0) -> AbstractContextManager[int]:
         """Inside the block, also serve a TCP port of 127.0.0.1 (0: a free one): ``with server.listen() as port``."""
-        return listen(self._host, port)
+        return listen(partial(forks.connect, self._host), port)
+
+    def _stop_sharing(self) -> None:
+        """If the engine is that of a parent process, replace it by a new one in this process."""
+        _stop_sharing(self._host)
+
+
+def use_own_engines() -> None:
+    """Give this worker process a new, empty engine in place of each one that it shares with its parent.
+
+    The options stay the same, and existing clients and redirects follow. In other processes this has no effect.
+    """
+    for host in forks.inherited():
+        _stop_sharing(host)
+    replace_remote_engines(lambda remote: InProcess(clock=None, seed=remote.seed, **remote.options)._host)
+
+
+def _stop_sharing(host: EngineHost) -> None:
+    if host.forked:
+        workers.disconnect(host)
+        host.stop_sharing()
 
 
 def __getattr__(name: str) -> Any:

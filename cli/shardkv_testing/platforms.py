@@ -2,17 +2,45 @@
 
 from __future__ import annotations
 
+import ctypes
 import os
 import sys
 import time
 from collections.abc import Callable
+from operator import itemgetter
+from typing import Final
+
+from .unpatched import built_in
 
 #: Windows cannot fork.
 at_fork: Callable[..., None] = getattr(os, "register_at_fork", lambda **hooks: None)
+#: Room for a ``struct sigaction`` of any system.
+SignalAction: Final = ctypes.c_uint64 * 32
+#: Its words with the handler, the mask and the flags, on Linux and on macOS. Others may be undefined.
+essence_of_action: Final = itemgetter(0, 1, 17)
+
+
+class _ProcessId:
+    """Saves each request a system call. It is None during a fork."""
+
+    def __init__(self) -> None:
+        self.known: int | None = os.getpid()
+        at_fork(before=self._forget, after_in_parent=self._learn, after_in_child=self._learn)
+
+    def _forget(self) -> None:
+        self.known = None
+
+    def _learn(self) -> None:
+        self.known = os.getpid()
+
+
+process_id: Final = _ProcessId()
 
 if sys.platform == "win32":
-    import ctypes
     import socket
+
+    def signal_action(number: int, new: object, old: object) -> None:
+        """Windows has no ``sigaction``."""
 
     _kernel = ctypes.WinDLL("kernel32")
     _frequency = ctypes.c_int64()
@@ -46,6 +74,9 @@ if sys.platform == "win32":
 
 else:
     _HAS_CLOCKS = hasattr(time, "clock_gettime")  # POSIX leaves it optional
+    _posix = built_in("posix")
+    #: C's ``sigaction``. Setting a handler in Python replaces the flags, and any handler that a C library has set.
+    signal_action = ctypes.PyDLL(None).sigaction
 
     def monotonic() -> float:
         """Real seconds for timeouts, from a clock that freezegun and time-machine leave running."""
@@ -55,18 +86,18 @@ else:
         """A descriptor that can be made readable."""
 
         def __init__(self) -> None:
-            self._reader, self._writer = os.pipe()
+            self._reader, self._writer = _posix.pipe()
 
         def fileno(self) -> int:
             return self._reader
 
         def fill(self) -> None:
-            os.write(self._writer, b"\0")
+            _posix.write(self._writer, b"\0")
 
         def drain(self) -> None:
-            os.read(self._reader, 1)
+            _posix.read(self._reader, 1)
 
         def close(self) -> None:
             """Close both ends."""
-            os.close(self._reader)
-            os.close(self._writer)
+            _posix.close(self._reader)
+            _posix.close(self._writer)

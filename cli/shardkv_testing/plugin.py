@@ -1,18 +1,19 @@
 """The pytest plugin: ``shardkv``, ``shardkv_server`` and ``shardkv_cluster``, with nothing to import.
 
 Loaded in every run of pytest where shardkv is installed, so it imports nothing before a test asks for a fixture.
-Servers are wiped and reused by later tests with the same options; killed or reconfigured ones are replaced.
+Each test gets a new engine and new nodes. The nodes take the ports of those that an earlier test had.
 
 PYTEST_DONT_REWRITE
 """
 
 from __future__ import annotations
 
+import os
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
-from importlib.machinery import ModuleSpec, PathFinder
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
 import pytest
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
 _WITH_PROCESSES: Final = frozenset({"shardkv_server", "shardkv_cluster", "shardkv_servers", "shardkv_clusters"})
 #: How much of a log is shown when a test fails, in characters.
 LOG_TAIL: Final = 4000
-Kept = TypeVar("Kept", bound="Started")
+Kept = TypeVar("Kept", "Server", "Cluster")
 _POOL: Final = pytest.StashKey["Pool"]()
 _ENGINES: Final = pytest.StashKey["Engines"]()
 _PACKAGES: Final = frozenset({"shardkv", "shardkv_node", "shardkv_cli", "shardkv_testing"})
@@ -40,7 +41,7 @@ class _PlainImports:
     @staticmethod
     def find_spec(name: str, path: Sequence[str] | None = None, target: object = None) -> ModuleSpec | None:
         spec = PathFinder.find_spec(name, path) if name.partition(".")[0] in _PACKAGES else None
-        return spec if spec is not None and spec.loader is not None else None
+        return spec if spec is not None and isinstance(spec.loader, SourceFileLoader) else None
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -76,8 +77,10 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 def _begin_run(config: pytest.Config, flags: Any) -> None:
     cleanup = ExitStack()
     config.add_cleanup(cleanup.close)
-    sys.meta_path.insert(0, _PlainImports)
-    cleanup.callback(sys.meta_path.remove, _PlainImports)
+    if config.pluginmanager.rewrite_hook in sys.meta_path:
+        hooks: list[object] = [*sys.meta_path]
+        sys.meta_path.insert(hooks.index(config.pluginmanager.rewrite_hook), _PlainImports)
+        cleanup.callback(sys.meta_path.remove, _PlainImports)
     engines = config.stash[_ENGINES] = Engines()
     addresses = (flags.shardkv_redirect or config.getini("shardkv_redirect")).split()
     port = flags.shardkv_listen or config.getini("shardkv_listen")
@@ -140,31 +143,36 @@ def pytest_runtest_makereport(item: pytest.Item) -> Any:
 
 
 class Pool:
-    """The servers of one pytest run, by their options."""
+    """The servers of one pytest run, by their options. One that a test has given back runs until another test needs
+    the same options, because the suite may have kept its address."""
 
     def __init__(self) -> None:
+        self._process = os.getpid()
         self._idle: dict[tuple[object, ...], list[Started]] = {}
         self.lent: list[Started] = []
 
-    def borrow(self, kind: Callable[..., Kept], options: dict[str, Any]) -> tuple[Kept, Callable[[], None]]:
-        """An idle server, and a function that returns it to the pool."""
+    @contextmanager
+    def lend(self, kind: Callable[..., Kept], options: dict[str, Any]) -> Iterator[Kept]:
+        """A new server, at the address of an idle one if there is any."""
         key = (kind, *sorted((name, str(value)) for name, value in options.items()))
-        idle = self._idle.setdefault(key, [])
-        while idle:
-            started = cast("Kept", idle.pop())  # the key names its kind
-            if started.wipe():
-                break
+        idle, process = self._idle.setdefault(key, []), os.getpid()
+        started = kind(**options)
+        try:
+            if idle:
+                started.take_over(cast("Kept", idle.pop()))  # the key names its kind
+            started.start()
+        except BaseException:
             started.stop()
-        else:
-            started = kind(**options)
-            started.__enter__()
+            raise
         self.lent.append(started)
-
-        def give_back() -> None:
+        try:
+            yield started
+        finally:
             self.lent.remove(started)
-            idle.append(started)
-
-        return started, give_back
+            if process == self._process:
+                idle.append(started)
+            elif process == os.getpid():  # A forked test has started it, and no later test runs in that process.
+                started.stop()
 
     def close(self) -> None:
         """Stop them all."""
@@ -183,22 +191,25 @@ class Engines:
 
     @contextmanager
     def hold(self, options: dict[str, Any], *, isolated: bool = False) -> Iterator[InProcess]:
-        """An engine, which is reset when its last holder is done. ``isolated``: it is reset before and after this use
-        even if there are other holders."""
+        """An engine, which is reset before its first holder and after its last. ``isolated``: it is reset before and
+        after this use even if there are other holders."""
         from . import InProcess
 
-        key = repr(sorted(options.items()))
+        key, process = repr(sorted(options.items())), os.getpid()
         if key not in self._engines:
             self._engines[key] = InProcess(**options)
         server = self._engines[key]
-        if isolated and self._holders[key]:
+        if not self._holders[key]:
+            server._stop_sharing()  # a forked test needs its parent's engine only if something else holds it
+        if isolated or not self._holders[key]:
             server.reset()
         self._holders[key] += 1
         try:
             yield server
         finally:
             self._holders[key] -= 1
-            if isolated or not self._holders[key]:
+            # A forked test also tears down the fixtures that its parent has set up and still needs.
+            if process == os.getpid() and (isolated or not self._holders[key]):
                 server.reset()
 
 
@@ -227,11 +238,14 @@ def _options(request: pytest.FixtureRequest, given: dict[str, Any]) -> dict[str,
 
 def _merged(earlier: dict[str, Any], later: dict[str, Any]) -> dict[str, Any]:
     """The later value of an option wins, but modules add up."""
-    from .options import node_options
+    from .fake_files import real_files
 
-    later = node_options(later)
-    modules = later.pop("loadmodule", ())
-    return node_options({**earlier, **later, "modules": modules})
+    with real_files():
+        from .options import node_options
+
+        later = node_options(later)
+        modules = later.pop("loadmodule", ())
+        return node_options({**earlier, **later, "modules": modules})
 
 
 def _sizes(request: pytest.FixtureRequest) -> dict[str, int]:
@@ -272,14 +286,12 @@ def shardkv_redirect(request: pytest.FixtureRequest) -> Iterator[Redis]:
 @pytest.fixture
 def shardkv_servers(request: pytest.FixtureRequest) -> Iterator[Callable[..., Server]]:
     """Makes servers with options of their own: ``shardkv_servers(appendonly=True)``."""
-    from .server import Server
+    from . import Server
 
     with ExitStack() as returns:
 
         def make(**given: Any) -> Server:
-            server, give_back = request.config.stash[_POOL].borrow(Server, _options(request, given))
-            returns.callback(give_back)
-            return server
+            return returns.enter_context(request.config.stash[_POOL].lend(Server, _options(request, given)))
 
         yield make
 
@@ -287,15 +299,13 @@ def shardkv_servers(request: pytest.FixtureRequest) -> Iterator[Callable[..., Se
 @pytest.fixture
 def shardkv_clusters(request: pytest.FixtureRequest) -> Iterator[Callable[..., Cluster]]:
     """Makes clusters of other sizes: ``shardkv_clusters(shards=5, replicas=0)``."""
-    from .cluster import Cluster
+    from . import Cluster
 
     with ExitStack() as returns:
 
         def make(**given: Any) -> Cluster:
             options = _sizes(request) | _options(request, given)
-            cluster, give_back = request.config.stash[_POOL].borrow(Cluster, options)
-            returns.callback(give_back)
-            return cluster
+            return returns.enter_context(request.config.stash[_POOL].lend(Cluster, options))
 
         yield make
 
@@ -304,19 +314,17 @@ def shardkv_clusters(request: pytest.FixtureRequest) -> Iterator[Callable[..., C
 def shardkv_server(request: pytest.FixtureRequest) -> Iterator[Server]:
     """One real node: ``url``, ``client()``, ``config``, ``log``, and the faults ``kill``, ``restart``, ``pause``,
     ``slow``."""
-    from .server import Server
+    from . import Server
 
-    server, give_back = request.config.stash[_POOL].borrow(Server, _options(request, {}))
-    yield server
-    give_back()
+    with request.config.stash[_POOL].lend(Server, _options(request, {})) as server:
+        yield server
 
 
 @pytest.fixture(scope=_scope)
 def shardkv_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """Three primaries and three replicas: ``client()``, and fault injection: ``kill_primary_of``, ``partition``,
     ``heal``."""
-    from .cluster import Cluster
+    from . import Cluster
 
-    cluster, give_back = request.config.stash[_POOL].borrow(Cluster, _sizes(request) | _options(request, {}))
-    yield cluster
-    give_back()
+    with request.config.stash[_POOL].lend(Cluster, _sizes(request) | _options(request, {})) as cluster:
+        yield cluster

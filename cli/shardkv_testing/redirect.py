@@ -11,6 +11,7 @@ from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from . import workers
+from .fake_files import import_ahead, real_files
 from .ports import NODE_ADDRESSES
 from .sockets import EngineSocket, can_read
 from .streams import EngineStream
@@ -31,6 +32,7 @@ _patches: Final = ExitStack()
 
 def open_socket(host: EngineHost | RemoteEngine, connection: Any) -> Any:
     """The socket for a synchronous connection."""
+    import_ahead()
     if not (isinstance(host, RemoteEngine) or host.forked):
         return EngineSocket(host, connection.socket_timeout)
     sock = workers.connect(host)
@@ -40,6 +42,7 @@ def open_socket(host: EngineHost | RemoteEngine, connection: Any) -> Any:
 
 async def open_stream(host: EngineHost | RemoteEngine, connection: Any) -> None:
     """Give an asyncio connection its reader and writer."""
+    import_ahead()
     if isinstance(host, RemoteEngine) or host.forked:
         connection._reader, connection._writer = await asyncio.open_connection(sock=workers.connect(host))
     else:
@@ -71,6 +74,17 @@ def redirect(host: EngineHost, addresses: Collection[str]) -> Iterator[None]:
             _patches.close()
 
 
+def replace_remote_engines(make: Callable[[RemoteEngine], EngineHost]) -> None:
+    """In a spawned worker: lead the redirects that it has from its parent to other engines."""
+    made: dict[int, EngineHost] = {}
+    for token, (host, addresses) in list(_active.items()):
+        if isinstance(host, RemoteEngine):
+            if id(host) not in made:
+                made[id(host)] = make(host)
+            _active[token] = made[id(host)], addresses
+            workers.disconnect(host)
+
+
 def _target(connection: Any) -> EngineHost | RemoteEngine | None:
     address = str(getattr(connection, "path", None) or f"{connection.host}:{connection.port}")
     for host, addresses in reversed(list(_active.values())):
@@ -80,7 +94,9 @@ def _target(connection: Any) -> EngineHost | RemoteEngine | None:
 
 
 def _for_worker() -> tuple[list[_Redirect], set[str]]:
-    return [(workers.remote(host), addresses) for host, addresses in list(_active.values())], NODE_ADDRESSES
+    redirects = list(_active.values())
+    remotes = {id(host): workers.remote(host) for host, _ in redirects}
+    return [(remotes[id(host)], addresses) for host, addresses in redirects], NODE_ADDRESSES
 
 
 def _continue_in_worker(redirects: list[_Redirect], node_addresses: set[str]) -> None:
@@ -90,6 +106,7 @@ def _continue_in_worker(redirects: list[_Redirect], node_addresses: set[str]) ->
     _active.update(enumerate(redirects))
 
 
+@real_files()
 def _patch_libraries() -> None:
     installed = list(filter(find_spec, LIBRARIES))
     if not installed:

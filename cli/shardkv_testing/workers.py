@@ -10,33 +10,40 @@ import os
 import secrets
 import socket
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import cache
-from threading import Thread
 from typing import TYPE_CHECKING, Any, Final
-from weakref import WeakValueDictionary
+from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from . import forks
-from .listener import serve
+from .listener import relay, shut_down
+from .options import words_of
+from .platforms import at_fork
 from .sockets import EngineSocket
+from .unpatched import Socket, accept, blocking, start_thread
 
 if TYPE_CHECKING:
     from .engine_host import EngineHost
 
 _SECRET_SIZE: Final = 16
 _hosts: Final[WeakValueDictionary[bytes, EngineHost]] = WeakValueDictionary()
+#: The connections that this process has opened to engines of its ancestors.
+_connections: Final[WeakKeyDictionary[socket.socket, EngineHost | RemoteEngine]] = WeakKeyDictionary()
+at_fork(after_in_child=_connections.clear)
 
 
 @dataclass(frozen=True, slots=True)
 class RemoteEngine:
-    """An engine of an ancestor process. The last two fields are those of its ``EngineHost``."""
+    """An engine of an ancestor process. All fields after the secret are those of its ``EngineHost``."""
 
     port: int
     secret: bytes
     has_users: bool
     has_logins: bool
+    seed: int
+    options: Mapping[str, object]
 
 
 def remote(host: EngineHost | RemoteEngine) -> RemoteEngine:
@@ -45,43 +52,52 @@ def remote(host: EngineHost | RemoteEngine) -> RemoteEngine:
         return host
     secret = secrets.token_bytes(_SECRET_SIZE)
     _hosts[secret] = host
-    return RemoteEngine(_port_of(os.getpid()), secret, host.has_users, host.has_logins)
+    options = {name: words_of({name: value})[1::2] for name, value in host.options.items()}  # they can be pickled
+    return RemoteEngine(_port_of(os.getpid()), secret, host.has_users, host.has_logins, host.seed, options)
 
 
 def connect(host: EngineHost | RemoteEngine) -> socket.socket:
     """A connection to an engine in another process. Raises OSError if that process has ended."""
-    if not isinstance(host, RemoteEngine):
-        return forks.connect(host)
-    sock = socket.create_connection(("127.0.0.1", host.port))
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    sock.sendall(host.secret)
+    if isinstance(host, RemoteEngine):
+        sock = socket.create_connection(("127.0.0.1", host.port))
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        sock.sendall(host.secret)
+    else:
+        sock = socket.socket(fileno=forks.connect_to_original(host).detach())
+    _connections[sock] = host
     return sock
+
+
+def disconnect(host: EngineHost | RemoteEngine) -> None:
+    """End the connections that ``connect`` has opened to an engine."""
+    for sock, target in list(_connections.items()):
+        if target is host:
+            shut_down(sock)
 
 
 @cache
 def _port_of(process: int) -> int:
     """Listen until the process ends. A forked one lacks the thread, so it needs a port of its own."""
-    listener = socket.create_server(("127.0.0.1", 0))
-    Thread(target=_accept, args=(listener,), name="shardkv workers", daemon=True).start()
+    listener = blocking(socket.create_server(("127.0.0.1", 0)))
+    start_thread(_accept, listener)
     return int(listener.getsockname()[1])
 
 
-def _accept(listener: socket.socket) -> None:
+def _accept(listener: Socket) -> None:
     while True:
         with suppress(ConnectionError):
-            Thread(target=_admit, args=(listener.accept()[0],), name="shardkv worker", daemon=True).start()
+            start_thread(_admit, accept(listener))
 
 
-def _admit(peer: socket.socket) -> None:
-    def to_its_engine() -> socket.socket | EngineSocket:
-        peer.setblocking(True)
+def _admit(peer: Socket) -> None:
+    def to_its_engine() -> Socket | EngineSocket:
         peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         host = _hosts.get(peer.recv(_SECRET_SIZE))  # it was sent in one segment
         if host is None:
             raise ConnectionRefusedError
-        return forks.connect(host) if host.forked else EngineSocket(host)
+        return forks.connect(host)
 
-    serve(to_its_engine, peer)
+    relay(to_its_engine, peer)
 
 
 class _Call:

@@ -75,7 +75,7 @@ class Overtime:
         seconds = self._time.stopwatch() - run.started
         if run.library is not None:
             return _LOAD_TIMEOUT if seconds > LOAD_SECONDS and not run.patient else None
-        if self._readiness.busy is None:
+        if self._readiness.busy is None and not run.killed:
             threshold = self._config.busy_reply_threshold
             if not threshold or seconds * 1000 < threshold:
                 return None
@@ -83,7 +83,8 @@ class Overtime:
                 self._calls.stray(run)
                 return STRAYED.text.encode()
             self._begin(run, seconds)
-        self._serve_others()
+        if self._readiness.busy is not None:
+            self._serve_others()
         if run.killed:
             kind = "FUNCTION" if run.is_function else "SCRIPT"
             return f"ERR Script killed by user with {kind} KILL...".encode()
@@ -136,6 +137,6 @@ class Overtime:
         run.killed = True
 
     def abandon(self) -> None:
-        """Stop the script for a shutdown, even if it has written."""
+        """Stop the script for a shutdown or an interrupt, even if it has written."""
         if self._calls.running is not None:
             self._calls.running.killed = True

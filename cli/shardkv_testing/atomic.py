@@ -1,0 +1,230 @@
+"""Runs the work of an engine in one piece, as a server in another process would.
+
+A lock keeps other threads out. But Python also runs foreign code in the middle of a thread's own work: finalizers at
+any allocation, and signal handlers between any two instructions. Such code may send a request or raise an exception.
+So the garbage collector rests meanwhile, and signal handlers are called afterwards.
+
+A signal waits only for a limited time, because the work may be an endless script. Then its handler is called anyway.
+If that raises, the script is stopped at a safe point, and the caller gets the exception after it. Any other work that
+takes so long gets the exception where it is.
+"""
+
+from __future__ import annotations
+
+import _thread
+import errno
+import gc
+import signal
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from importlib import import_module
+from types import FrameType
+from typing import Any, Final, TypeVar
+
+from .platforms import SignalAction, at_fork, essence_of_action, signal_action
+from .unpatched import new_lock, new_reentrant_lock, start_thread, thread_id
+
+#: How long Ctrl-C waits for a request, in seconds.
+INTERRUPT_SECONDS: Final = 1.0
+#: How long any other signal waits. After this time a server would answer the requests of its handler with BUSY.
+SIGNAL_SECONDS: Final = 5.0
+#: A thread that waits for its turn looks for overdue signals this often.
+_TURN_SECONDS: Final = 0.05
+
+Result = TypeVar("Result")
+#: The module ``signal`` wraps these functions to convert enums, which would double the cost of a request.
+_get_handler, _set_handler = (getattr(import_module("_signal"), name) for name in ("getsignal", "signal"))
+_SIGNALS: Final = tuple(range(1, signal.NSIG))
+
+
+class Turns:
+    """Gives one piece of work after the other its turn."""
+
+    def __init__(self, stop_script: Callable[[], bool]) -> None:
+        """``stop_script`` makes the running script end soon. It returns False if it cannot."""
+        self._stop_script = stop_script
+        self._lock = new_lock()
+        self._thread: int | None = None
+
+    @property
+    def inside(self) -> bool:
+        """Whether the calling thread has the turn."""
+        return self._thread == thread_id()
+
+    def run(self, work: Callable[..., Result], *arguments: object) -> Result:
+        """Wait for the turn and call ``work``. Raises OSError if the calling thread has the turn already."""
+        thread = thread_id()
+        if self._thread == thread:
+            raise OSError(errno.EBUSY, "the engine is busy with another request of this thread")
+        signals = _HeldSignals()
+        try:
+            signals.hold(self)
+            _collector.pause(signals)
+            while not (self._lock.acquire(False) or self._lock.acquire(True, _TURN_SECONDS)):
+                pass
+            try:
+                self._thread = thread
+                return work(*arguments)
+            finally:
+                signals.ending = True
+                self._thread = None
+                self._lock.release()
+        finally:
+            signals.ending = True
+            _collector.resume(signals)
+            signals.release()
+
+    def stop_script(self) -> bool:
+        """Make the script of the calling thread end soon. Returns False if it runs none."""
+        return self.inside and self._stop_script()
+
+
+class _Collector:
+    """Keeps the garbage collector from starting while any engine works.
+
+    It sets the threshold to 0, because ``gc.disable`` would conflict with other threads that switch the collector.
+    """
+
+    def __init__(self) -> None:
+        self._lock = new_reentrant_lock()  # a finalizer may still run in ``pause``, and again in ``resume``
+        self._reasons: set[object] = set()
+        self._threshold = 0
+
+    def pause(self, reason: object) -> None:
+        with self._lock:
+            self._reasons.add(reason)
+            if threshold := gc.get_threshold()[0]:
+                self._threshold = threshold
+                gc.set_threshold(0)
+
+    def resume(self, reason: object) -> None:
+        with self._lock:
+            self._reasons.discard(reason)
+            if not self._reasons:
+                threshold, self._threshold = self._threshold, 0
+                if threshold and not gc.get_threshold()[0]:
+                    gc.set_threshold(threshold)
+
+    def forget_other_threads(self) -> None:
+        """A forked process has none of the threads that were at work."""
+        self._lock, self._reasons = new_reentrant_lock(), set()
+        self.resume(None)
+
+
+_collector: Final = _Collector()
+at_fork(after_in_child=_collector.forget_other_threads)
+
+
+class _HeldSignals:
+    """Stands in for all signal handlers during one turn.
+
+    A signal mask would not do: the system then gives the signal to another thread, and Python still calls the handler
+    in the main one.
+    """
+
+    #: The handlers of all signals at the last look, and those of them that are Python code.
+    _known: tuple[list[object], dict[int, Any]] = ([], {})
+    #: The system's action for a signal after Python has set its handler.
+    _usual_action: object = None
+
+    # Nearly all turns leave these as they are.
+    ending = False  #: the work is done
+    _released = False
+    _raised: BaseException | None = None
+    _handlers: Mapping[int, Any] = {}
+    _special_actions: tuple[tuple[int, object], ...] = ()  #: what a C library or ``siginterrupt`` has set
+    _reminders: tuple[_Reminder, ...] = ()
+
+    def hold(self, turns: Turns) -> None:
+        self._turns = turns
+        self._waiting: dict[int, FrameType | None] = {}
+        everything = [*map(_get_handler, _SIGNALS)]
+        known, handlers = self._known
+        if everything != known:
+            handlers = {number: each for number, each in zip(_SIGNALS, everything, strict=True) if callable(each)}
+            _HeldSignals._known = everything, handlers
+        self._handlers = handlers
+        for number in handlers:
+            action = SignalAction()
+            signal_action(number, None, action)
+            try:
+                _set_handler(number, self)
+            except ValueError as error:
+                if error.__traceback__ is not None and error.__traceback__.tb_next is not None:
+                    raise  # a handler has raised it
+                return  # This is not the main thread, so no handler can interrupt it.
+            if essence_of_action(action) != self._usual_action:
+                self._special_actions += ((number, action),)
+                signal_action(number, None, usual := SignalAction())
+                _HeldSignals._usual_action = essence_of_action(usual)
+
+    def __call__(self, number: int, frame: FrameType | None) -> None:
+        if self._released:  # an exception of another handler has cut ``release`` short
+            self._handlers[number](number, frame)
+        elif self.ending:
+            self._waiting[number] = frame
+        elif number not in self._waiting:
+            self._waiting[number] = frame
+            with suppress(RuntimeError):  # no thread can start while the interpreter exits
+                reminder = _Reminder(number)
+                self._reminders += (reminder,)
+        elif any(reminder.take(number) for reminder in self._reminders):
+            del self._waiting[number]
+            try:
+                self._handlers[number](number, frame)
+            except BaseException as error:
+                self._raised = error
+                if not self._turns.stop_script():
+                    raise
+
+    def release(self) -> None:
+        """Put the handlers back, and call those whose signals have come."""
+        try:
+            for reminder in self._reminders:
+                reminder.cancel()
+            for number, handler in self._handlers.items():
+                if _get_handler(number) is self:  # an overdue handler may have set another
+                    _set_handler(number, handler)
+            for number, action in self._special_actions:
+                if _get_handler(number) is self._handlers[number]:
+                    signal_action(number, action, None)
+        finally:
+            self._released = True
+            if self._waiting or self._raised:
+                self._deliver()
+
+    def _deliver(self) -> None:
+        if self._waiting:
+            number = next(iter(self._waiting))
+            try:
+                self._handlers[number](number, self._waiting.pop(number))
+            finally:
+                self._deliver()
+        elif self._raised is not None:
+            raise self._raised  # again, in case the engine has turned it into an error reply
+
+
+class _Reminder:
+    """Repeats a signal for the main thread when it has waited long enough."""
+
+    def __init__(self, number: int) -> None:
+        self._overdue: int | None = None
+        self._wanted = new_lock()
+        self._wanted.acquire()
+        self._join = start_thread(self._remind, number)
+
+    def _remind(self, number: int) -> None:
+        if not self._wanted.acquire(True, INTERRUPT_SECONDS if number == signal.SIGINT else SIGNAL_SECONDS):
+            self._overdue = number
+            _thread.interrupt_main(number)  # type: ignore[arg-type]  # real-time signals have no name
+
+    def take(self, number: int) -> bool:
+        """Whether this signal has become overdue since the last call."""
+        if self._overdue != number:
+            return False
+        self._overdue = None
+        return True
+
+    def cancel(self) -> None:
+        self._wanted.release()
+        self._join()

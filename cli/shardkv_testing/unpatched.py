@@ -1,0 +1,66 @@
+"""Threads, locks and descriptors of the system, whatever a test suite has patched and whenever it did so.
+
+gevent, pyfakefs and mocks change the standard modules, before or after this package is imported. The engine's own
+threads therefore use private copies of the built-in modules, and the socket class of C, which those tools leave alone.
+"""
+
+from __future__ import annotations
+
+import _socket
+import socket
+from collections.abc import Callable
+from importlib.machinery import BuiltinImporter
+from importlib.util import module_from_spec
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
+
+
+def built_in(name: str) -> Any:
+    """A new copy of a module that is built into the interpreter."""
+    spec = BuiltinImporter.find_spec(name)
+    assert spec is not None
+    module = module_from_spec(spec)
+    BuiltinImporter.exec_module(module)
+    return module
+
+
+if TYPE_CHECKING:
+    import _thread as threads
+    import time
+else:
+    threads, time = built_in("_thread"), built_in("time")
+
+Socket: TypeAlias = _socket.socket
+new_lock: Final = threads.allocate_lock
+new_reentrant_lock: Final[Callable[[], Any]] = vars(threads)["RLock"]
+thread_id: Final = threads.get_ident
+sleep: Final = time.sleep
+
+
+def start_thread(work: Callable[..., object], *arguments: object) -> Callable[[], object]:
+    """Start a thread that does not keep the process alive. Returns a function that waits for its end."""
+    running = new_lock()
+    running.acquire()
+
+    def run() -> None:
+        try:
+            work(*arguments)
+        finally:
+            running.release()
+
+    threads.start_new_thread(run, ())
+    return running.acquire
+
+
+def blocking(sock: socket.socket) -> Socket:
+    """Take over the descriptor of a socket, for use in such a thread."""
+    plain = Socket(sock.family, sock.type, sock.proto, sock.detach())
+    plain.setblocking(True)
+    return plain
+
+
+def accept(listener: Socket) -> Socket:
+    """Wait for the next TCP connection."""
+    descriptor, _ = listener._accept()  # type: ignore[attr-defined]  # the stubs omit it
+    peer = Socket(listener.family, listener.type, listener.proto, descriptor)
+    peer.setblocking(True)
+    return peer
