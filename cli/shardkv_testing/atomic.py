@@ -112,7 +112,6 @@ class _Collector:
 
 
 _collector: Final = _Collector()
-at_fork(after_in_child=_collector.forget_other_threads)
 
 
 class _HeldSignals:
@@ -193,6 +192,13 @@ class _HeldSignals:
             if self._waiting or self._raised:
                 self._deliver()
 
+    @classmethod
+    def forget_other_threads(cls) -> None:
+        """A process that another thread has forked in the middle of a turn gets the true handlers."""
+        for number in _SIGNALS:
+            while isinstance(held := _get_handler(number), cls):
+                _set_handler(number, held._handlers[number])
+
     def _deliver(self) -> None:
         if self._waiting:
             number = next(iter(self._waiting))
@@ -228,3 +234,7 @@ class _Reminder:
     def cancel(self) -> None:
         self._wanted.release()
         self._join()
+
+
+at_fork(after_in_child=_collector.forget_other_threads)
+at_fork(after_in_child=_HeldSignals.forget_other_threads)

@@ -86,7 +86,8 @@ else:
         """A descriptor that can be made readable."""
 
         def __init__(self) -> None:
-            self._reader, self._writer = _posix.pipe()
+            ends: tuple[int, int] = _posix.pipe()
+            self._reader, self._writer = ends
 
         def fileno(self) -> int:
             return self._reader

@@ -77,8 +77,8 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 def _begin_run(config: pytest.Config, flags: Any) -> None:
     cleanup = ExitStack()
     config.add_cleanup(cleanup.close)
-    if config.pluginmanager.rewrite_hook in sys.meta_path:
-        hooks: list[object] = [*sys.meta_path]
+    hooks: list[object] = [*sys.meta_path]
+    if config.pluginmanager.rewrite_hook in hooks:
         sys.meta_path.insert(hooks.index(config.pluginmanager.rewrite_hook), _PlainImports)
         cleanup.callback(sys.meta_path.remove, _PlainImports)
     engines = config.stash[_ENGINES] = Engines()

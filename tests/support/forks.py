@@ -10,7 +10,7 @@ import signal
 import subprocess
 import sys
 import threading
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -78,3 +78,13 @@ def _run(
         finally:
             program.send_signal(signal.SIGKILL)
         return subprocess.CompletedProcess(arguments, code, output.read_text(), errors.read_text())
+
+
+def in_fork(work: Callable[[], object]) -> bool:
+    """Whether ``work`` returns a true value in a forked process."""
+    if not (pid := os.fork()):
+        try:
+            os._exit(0 if work() else 1)
+        finally:
+            os._exit(2)
+    return os.waitpid(pid, 0)[1] == 0

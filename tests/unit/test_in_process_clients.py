@@ -6,10 +6,8 @@ import asyncio
 import copy
 import gc
 import inspect
-import os
 import subprocess
 import sys
-from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
@@ -23,6 +21,7 @@ from shardkv_testing import in_process
 from shardkv_testing.options import node_options
 
 import shardkv
+from tests.support.forks import in_fork
 from tests.support.processes import wait_for
 
 SETTINGS: dict[str, Any] = {
@@ -179,16 +178,6 @@ def test_redirects_may_end_in_any_order(server: Any, tmp_path: Path) -> None:
             redis.Redis(unix_socket_path=path).incr("a")
     assert other.client().get("a") == b"2"
     assert redis.Connection._connect is original
-
-
-def in_fork(work: Callable[[], object]) -> bool:
-    """Whether ``work`` returns a true value in a forked process."""
-    if not (pid := os.fork()):
-        try:
-            os._exit(0 if work() else 1)
-        finally:
-            os._exit(2)
-    return os.waitpid(pid, 0)[1] == 0
 
 
 @pytest.mark.parametrize("make", [shardkv.client, shardkv.async_client])

@@ -1,4 +1,4 @@
-"""Engine reuse must be invisible to clients."""
+"""The engines that tests get: cheap to make, and new after each reset."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import gc
 from typing import Any
 
 import pytest
-from shardkv_testing import engine_host, reuse
+from shardkv_testing import engine_host
 
 import shardkv
 
@@ -48,40 +48,30 @@ def observed(client: Any) -> list[Any]:
         client.acl_log(),
         client.pubsub_channels(),
         client.info("memory")["number_of_cached_scripts"],
+        client.eval("return cjson.encode(1.23456)", 0),
     ]
 
 
 @pytest.mark.parametrize(
-    ("requests", "reusable"),
+    "requests",
     [
-        ("SET a 1 EX 100; SELECT 3; SADD b 1 2 3; SPOP b; SWAPDB 0 3; NOSUCH; GET c", True),
-        ("CLIENT TRACKING ON; GET a; WATCH a; MULTI; SET a 1", True),
-        ("CLIENT TRACKING ON BCAST; SET a 1; FLUSHALL; SUBSCRIBE news", True),
-        ("EVAL return(1) 0", True),
-        ("BLPOP jobs 0", True),
-        ("AUTH nobody wrong", False),
-        ("CONFIG SET maxmemory 50mb; CONFIG RESETSTAT", False),
-        ("ACL SETUSER ada on", False),
+        "SET a 1 EX 100; SELECT 3; SADD b 1 2 3; SPOP b; SWAPDB 0 3; NOSUCH; GET c",
+        "CLIENT TRACKING ON; GET a; WATCH a; MULTI; SET a 1",
+        "CLIENT TRACKING ON BCAST; SET a 1; FLUSHALL; SUBSCRIBE news",
+        "EVAL cjson.encode_number_precision(3) 0",
+        "BLPOP jobs 0",
+        "AUTH nobody wrong",
+        "CONFIG SET maxmemory 50mb; CONFIG RESETSTAT",
+        "ACL SETUSER ada on",
     ],
 )
-def test_an_engine_is_reused_only_as_good_as_new(requests: str, reusable: bool) -> None:
-    gc.collect()
-    reuse._retired.clear()
-    reuse._spare.clear()
-    new, used = shardkv.client(), shardkv.client()
-    engine = used.server._host.engine
-    connection: Any = used.connection_pool.get_connection()
+def test_a_client_cannot_tell_a_reset_engine_from_a_new_one(requests: str) -> None:
+    new, used = (shardkv.InProcess(clock=shardkv.Clock(lambda: 1e9)) for _ in range(2))
+    connection: Any = used.client().connection_pool.get_connection()
     for request in requests.split("; "):
         connection.send_command(*request.split())
-    engine.statistics.instruments.slow_log.reset()  # on a busy machine any command may be slow
-    del used
-    gc.collect()
-    assert not reuse._retired, "a connection still uses it"
-    del connection
-    gc.collect()
-    following = shardkv.client()
-    assert (following.server._host.engine is engine) == reusable
-    assert observed(following) == observed(new)
+    used.reset()
+    assert observed(used.client()) == observed(new.client())
 
 
 @pytest.mark.parametrize("options", [{}, {"maxmemory": "50mb"}])
@@ -129,4 +119,3 @@ def test_a_busy_engine_continues_on_the_fast_path(monkeypatch: pytest.MonkeyPatc
     assert (client.get("early"), client.exists("late")) == (None, 1)
     assert client.pipeline(transaction=False).select(3).incr("count").flushall().incr("count").execute()[1::2] == [1, 1]
     assert gc.isenabled()
-    assert not reuse.wipe(client.server._host.engine)

@@ -1,0 +1,113 @@
+"""In a worker process, a control acts on the engine that the clients talk to."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+import pytest
+import redis
+
+import shardkv
+from tests.support.forks import in_fork
+
+pytestmark = pytest.mark.filterwarnings("ignore:.*multi-threaded:DeprecationWarning")
+
+
+@pytest.fixture
+def client():
+    client = shardkv.InProcess(maxmemory="50mb").client()
+    client.set("a", 1, ex=600)
+    return client
+
+
+def test_a_fork_moves_the_clock_of_the_shared_engine(client):
+    clock = client.clock
+
+    def move():
+        clock.freeze()
+        clock.advance(601)
+        return clock.frozen and client.get("a") is None and client.time()[0] == int(clock.seconds)
+
+    assert in_fork(move)
+    assert (clock.frozen, client.get("a")) == (True, None)
+    assert in_fork(lambda: clock.resume() or not clock.frozen)
+    assert not clock.frozen
+
+
+def test_a_fork_begins_an_outage_and_resets_the_shared_engine(client):
+    server = client.server
+
+    def disconnect():
+        server.connected = False
+        with pytest.raises(redis.ConnectionError):
+            client.ping()
+        return not server.connected
+
+    client.clock.freeze()
+    assert in_fork(disconnect)
+    assert not server.connected
+    assert in_fork(lambda: in_fork(lambda: server.reset() or client.keys() == []))
+    assert (server.connected, client.clock.frozen, client.keys()) == (True, False, [])
+
+
+def test_a_fork_reads_the_log_and_serves_a_port(client):
+    def serve():
+        with client.server.listen() as port:
+            redis.Redis("127.0.0.1", port).eval("redis.log(redis.LOG_WARNING, redis.call('GET', 'a'))", 0)
+        return client.server.log == ["warning: 1"]
+
+    assert in_fork(serve)
+
+
+def test_a_control_raises_once_the_parent_has_ended():
+    code = """
+import os, time, shardkv
+server, parent = shardkv.InProcess(), os.getpid()
+if not os.fork():
+    while os.getppid() == parent:
+        time.sleep(0.01)
+    for control in (server.reset, server.clock.freeze, lambda: server.connected):
+        try:
+            control()
+        except ConnectionError as error:
+            print(error)
+"""
+    said = subprocess.check_output([sys.executable, "-c", code], text=True, timeout=120)
+    assert said.count("which this one cannot reach") == 3
+
+
+def test_a_worker_can_have_its_own_engine_and_share_that(client):
+    def work():
+        assert client.get("a") == b"1"
+        shardkv.use_own_engines()
+        assert client.keys() == []
+        assert client.config_get("maxmemory") == {"maxmemory": str(50 << 20)}
+        client.clock.freeze()
+        assert in_fork(lambda: client.set("b", 1))
+        shardkv.use_own_engines()
+        return client.keys() == [b"b"]
+
+    assert in_fork(work)
+    assert (client.keys(), client.clock.frozen) == ([b"a"], False)
+
+
+@pytest.mark.parametrize("method", ["fork", "spawn"])
+def test_a_redirect_follows_to_the_engine_of_a_worker(method, tmp_path):
+    (tmp_path / "main.py").write_text(f"""
+import multiprocessing, redis, shardkv
+client = redis.Redis(unix_socket_path="none.sock")
+
+def work():
+    shared = client.incr("a")
+    shardkv.use_own_engines()
+    return shared, client.incr("a"), client.config_get("maxmemory")["maxmemory"]
+
+if __name__ == "__main__":
+    with shardkv.InProcess(maxmemory=50_000_000).redirect():
+        client.set("a", 10)
+        with multiprocessing.get_context("{method}").Pool(1) as pool:
+            print(*pool.apply(work), client.incr("a"))
+""")
+    said = subprocess.check_output([sys.executable, "main.py"], cwd=tmp_path, text=True, timeout=120)
+    assert said == "11 1 50000000 12\n"
