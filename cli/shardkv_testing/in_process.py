@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Self
 
@@ -29,7 +29,7 @@ class InProcess:
         """``seed`` controls randomness (SPOP, RANDOMKEY). Raises ConfigFault for a bad option."""
         self.clock = clock or Clock()
         import_ahead()
-        with real_files():
+        with real_files() if options else nullcontext():  # some options make it import modules
             self._host = EngineHost(self.clock, seed, node_options(options))
         forks.share(self._host)
 

@@ -12,8 +12,8 @@ from tests.support.ports import free_port
 
 pytestmark = pytest.mark.wire
 
-#: Plugins of this environment that take a third of a short run.
-_UNRELATED = ("-p", "no:hypothesispytest", "-p", "no:anyio")
+#: Plugins of this environment that would slow down a short run.
+_UNRELATED = [f"-pno:{name}" for name in ("hypothesispytest", "anyio", "fakefs", "random_order", "timeout")]
 
 
 def run(folder: Path, tests: str, *words: str, ini: str = "") -> str:
@@ -68,6 +68,64 @@ def test_whole_again(shardkv_cluster, shardkv_clusters):
         ini="shardkv_options =\n    maxmemory=10mb\n",
     )
     assert "8 passed" in said, said
+
+
+def test_each_test_gets_new_nodes_at_the_same_addresses(tmp_path: Path) -> None:
+    tests = """
+import pytest, redis
+pytestmark = pytest.mark.parametrize("turn", range(2))
+KEPT, OPEN = {}, []
+
+def test_server(shardkv_server, turn):
+    kept = KEPT.setdefault("client", shardkv_server.client())
+    assert kept.info()["process_id"] == shardkv_server.pid
+    assert (kept.rpush("jobs", 1), kept.lpop("jobs")) == (1, b"1")
+    assert [path.name for path in shardkv_server.folder.glob("*.rdb")] == kept.acl_log() == []
+    assert kept.eval("return cjson.encode(1.23456)", 0) == b"1.23456"
+    kept.eval("cjson.encode_number_precision(3)", 0)
+    kept.save()
+    for words in ("AUTH nobody wrong", "BLPOP jobs 0"):
+        OPEN.append(redis.Connection(host=shardkv_server.host, port=shardkv_server.port))
+        OPEN[-1].send_command(*words.split())
+    kept.execute_command("ACL SETUSER default -@dangerous")
+
+def test_the_address_works_without_the_fixture(turn):
+    assert KEPT["client"].ping()
+
+def test_paused(shardkv_server, turn):
+    assert KEPT["client"].info()["process_id"] == shardkv_server.pid
+    shardkv_server.pause()
+
+def test_cluster(shardkv_clusters, turn):
+    cluster = shardkv_clusters(shards=1, replicas=1, endpoint=True, cluster_node_timeout=60_000)
+    ports = [(node.port, node.endpoint_port) for node in cluster.nodes]
+    assert KEPT.setdefault("ports", ports) == ports
+    for node in cluster.nodes:
+        assert node.config["maxmemory-policy"] == "noeviction"
+    cluster.nodes[1].client().config_set("maxmemory-policy", "allkeys-lru")
+
+def test_a_folder_of_the_user(shardkv_servers, tmp_path_factory, turn):
+    assert shardkv_servers(dir=tmp_path_factory.getbasetemp(), appendonly=True).client().incr("a") == 1
+"""
+    said = run(tmp_path, tests, f"--basetemp={tmp_path / 'temporary'}")
+    assert "10 passed" in said, said
+
+
+def test_what_a_kept_client_writes_between_tests_is_gone(tmp_path: Path) -> None:
+    tests = """
+KEPT = []
+def test_first(shardkv):
+    KEPT.append(shardkv)
+
+def test_without_the_fixture():
+    KEPT[0].set("a", 1)
+
+def test_next(shardkv):
+    assert KEPT[0].incr("a") == 1
+    assert shardkv.get("a") == b"1"
+"""
+    said = run(tmp_path, tests)
+    assert "3 passed" in said, said
 
 
 def test_a_failure_shows_the_log(tmp_path: Path) -> None:

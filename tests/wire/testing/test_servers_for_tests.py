@@ -16,6 +16,7 @@ from shardkv_cli.launcher.processes import identify
 
 import shardkv
 from shardkv.errors import ReplyError
+from tests.support.forks import in_fork
 from tests.support.processes import wait_for
 
 pytestmark = pytest.mark.wire
@@ -75,7 +76,7 @@ def test_faults_of_a_server() -> None:
         assert client.set("b", 1)
 
 
-def test_a_wiped_server_is_as_new_and_says_if_it_is_not(server: shardkv.Server) -> None:
+def test_a_wipe_removes_keys_and_reports_changed_options(server: shardkv.Server) -> None:
     client: Any = server.client()
     client.set("a", 1)
     assert server.wipe()
@@ -155,3 +156,23 @@ def test_a_restart_returns_after_the_data_are_loaded() -> None:
         server.request("DEBUG", "POPULATE", 100, "key", 1000)
         server.request("SAVE")
         assert server.restart().request("DBSIZE") == 100
+
+
+def test_a_fork_pauses_and_kills_a_node_of_its_parent(server: shardkv.Server) -> None:
+    def pause_and_kill() -> bool:
+        server.pause()
+        with pytest.raises(redis.TimeoutError):
+            server.client(socket_timeout=0.05, retry=None).ping()
+        server.resume()
+        assert server.request("PING") == "PONG"
+        server.kill()
+        return server.ended and not server.answers()
+
+    assert in_fork(pause_and_kill)
+    wait_for(lambda: server.ended)
+
+
+def test_a_fork_that_leaves_the_block_lets_the_node_run(server: shardkv.Server) -> None:
+    assert in_fork(lambda: server.__exit__(None, None, None) is None)
+    assert server.request("PING") == "PONG"
+    assert server.folder.exists()
