@@ -206,7 +206,9 @@ class EngineHost:
         if client.ended:
             raise BrokenPipeError(errno.EPIPE, "the connection has been closed by the engine")
         self._execute(client, data)
-        self._settle()
+        self._deliver()
+        if self._leaving:
+            self._settle()
         if client.polls:
             self.keep_time_for(client)
 
@@ -251,7 +253,8 @@ class EngineHost:
         answered: dict[Session, None] = {}
         while woken:
             session, _ = woken.popitem()
-            engine.resume(session)
+            if session.waiting:
+                engine.resume(session)
             answered[session] = None
             if not woken:
                 engine.observers.messages.end_round()

@@ -14,8 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Self
 
-from shardkv_cli.launcher.processes import identify
-from shardkv_cli.platforms import is_stopped
+from shardkv_cli.platforms import is_stopped, start_time
 from shardkv_cli.spawner import Spawner
 
 from .fake_files import real_files
@@ -69,7 +68,7 @@ class Forked:
         self._spawner = spawner()
         self.pid = self._spawner.spawn(words, str(output.absolute()), path)
         self.returncode: int | None = None
-        self._identity = identify(self.pid)
+        self._started = start_time(self.pid)  #: tells it from a later process with the same pid
 
     @property
     def _is_inherited(self) -> bool:
@@ -108,10 +107,10 @@ class Forked:
 
     @real_files()
     def _exists(self) -> bool:
-        """Whether the process is still there. One that has no identity may be ending and still hold its port, until
+        """Whether the process is still there. One that is ending has no start time, but may hold its port until
         the spawner reaps it."""
-        if (identity := identify(self.pid)) is not None:
-            return identity == self._identity
+        if (started := start_time(self.pid)) is not None:
+            return started == self._started
         try:
             os.kill(self.pid, 0)
         except OSError:
