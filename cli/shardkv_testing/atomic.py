@@ -56,23 +56,33 @@ class Turns:
         thread = thread_id()
         if self._thread == thread:
             raise OSError(errno.EBUSY, "the engine is busy with another request of this thread")
-        signals = _HeldSignals()
+        signals = _HeldSignals(self)
         try:
-            signals.hold(self)
-            _collector.pause(signals)
-            while not (self._lock.acquire(False) or self._lock.acquire(True, _TURN_SECONDS)):
-                pass
+            signals.hold()
             try:
-                self._thread = thread
-                return work(*arguments)
+                _collector.pause(signals)
+                while not (self._lock.acquire(False) or self._lock.acquire(True, _TURN_SECONDS)):
+                    pass
+                try:
+                    self._thread = thread
+                    return work(*arguments)
+                finally:
+                    signals.ending = True
+                    self._thread = None
+                    self._lock.release()
             finally:
-                signals.ending = True
-                self._thread = None
-                self._lock.release()
+                _collector.resume(signals)
         finally:
             signals.ending = True
-            _collector.resume(signals)
-            signals.release()
+            try:
+                signals.restore()
+            except BaseException:  # a handler that was back already has raised it
+                signals.restore()
+                raise
+            finally:
+                signals.released = True
+                if signals.waiting or signals.raised is not None:
+                    signals.deliver()
 
     def stop_script(self) -> bool:
         """Make the script of the calling thread end soon. Returns False if it runs none."""
@@ -128,69 +138,73 @@ class _HeldSignals:
 
     # Nearly all turns leave these as they are.
     ending = False  #: the work is done
-    _released = False
-    _raised: BaseException | None = None
+    released = False
+    raised: BaseException | None = None
     _handlers: Mapping[int, Any] = {}
     _special_actions: tuple[tuple[int, object], ...] = ()  #: what a C library or ``siginterrupt`` has set
     _reminders: tuple[_Reminder, ...] = ()
 
-    def hold(self, turns: Turns) -> None:
+    def __init__(self, turns: Turns) -> None:
         self._turns = turns
-        self._waiting: dict[int, FrameType | None] = {}
+        self.waiting: dict[int, FrameType | None] = {}
+
+    def hold(self) -> None:
+        """Take the place of the handlers. Until this returns, one of them may still run and raise."""
         everything = [*map(_get_handler, _SIGNALS)]
         known, handlers = self._known
         if everything != known:
             handlers = {number: each for number, each in zip(_SIGNALS, everything, strict=True) if callable(each)}
             _HeldSignals._known = everything, handlers
         self._handlers = handlers
-        for number in handlers:
+        for number, handler in handlers.items():
             action = SignalAction()
             signal_action(number, None, action)
             try:
-                _set_handler(number, self)
+                replaced = _set_handler(number, self)
             except ValueError as error:
                 if error.__traceback__ is not None and error.__traceback__.tb_next is not None:
                     raise  # a handler has raised it
                 return  # This is not the main thread, so no handler can interrupt it.
-            if essence_of_action(action) != self._usual_action:
+            if replaced is not handler:  # a handler has changed it since the look
+                self._handlers = {**self._handlers, number: replaced}
+                if not callable(replaced):
+                    _set_handler(number, replaced)
+            elif essence_of_action(action) != self._usual_action:
                 self._special_actions += ((number, action),)
                 signal_action(number, None, usual := SignalAction())
                 _HeldSignals._usual_action = essence_of_action(usual)
 
     def __call__(self, number: int, frame: FrameType | None) -> None:
-        if self._released:  # an exception of another handler has cut ``release`` short
+        if self.released:  # exceptions of other handlers have cut ``restore`` short
             self._handlers[number](number, frame)
         elif self.ending:
-            self._waiting[number] = frame
-        elif number not in self._waiting:
-            self._waiting[number] = frame
+            self.waiting[number] = frame
+        elif number not in self.waiting:
+            self.waiting[number] = frame
             with suppress(RuntimeError):  # no thread can start while the interpreter exits
                 reminder = _Reminder(number)
                 self._reminders += (reminder,)
         elif any(reminder.take(number) for reminder in self._reminders):
-            del self._waiting[number]
+            del self.waiting[number]
             try:
                 self._handlers[number](number, frame)
             except BaseException as error:
-                self._raised = error
+                self.raised = error
                 if not self._turns.stop_script():
                     raise
 
-    def release(self) -> None:
-        """Put the handlers back, and call those whose signals have come."""
-        try:
-            for reminder in self._reminders:
+    def restore(self) -> None:
+        """Put the handlers back. It may be called again if it was interrupted."""
+        if self._reminders:
+            reminders, self._reminders = self._reminders, ()
+            for reminder in reminders:
                 reminder.cancel()
-            for number, handler in self._handlers.items():
-                if _get_handler(number) is self:  # an overdue handler may have set another
-                    _set_handler(number, handler)
-            for number, action in self._special_actions:
-                if _get_handler(number) is self._handlers[number]:
-                    signal_action(number, action, None)
-        finally:
-            self._released = True
-            if self._waiting or self._raised:
-                self._deliver()
+        for number, handler in self._handlers.items():
+            if _get_handler(number) is self:  # an overdue handler may have set another
+                _set_handler(number, handler)
+        for number, action in self._special_actions:
+            if _get_handler(number) is self._handlers[number]:
+                signal_action(number, action, None)
 
     @classmethod
     def forget_other_threads(cls) -> None:
@@ -199,15 +213,16 @@ class _HeldSignals:
             while isinstance(held := _get_handler(number), cls):
                 _set_handler(number, held._handlers[number])
 
-    def _deliver(self) -> None:
-        if self._waiting:
-            number = next(iter(self._waiting))
+    def deliver(self) -> None:
+        """Call the handlers whose signals have come."""
+        if self.waiting:
+            number = next(iter(self.waiting))
             try:
-                self._handlers[number](number, self._waiting.pop(number))
+                self._handlers[number](number, self.waiting.pop(number))
             finally:
-                self._deliver()
-        elif self._raised is not None:
-            raise self._raised  # again, in case the engine has turned it into an error reply
+                self.deliver()
+        elif self.raised is not None:
+            raise self.raised  # again, in case the engine has turned it into an error reply
 
 
 class _Reminder:

@@ -59,7 +59,7 @@ class EngineSocket:
         if not unread:
             return b""
         piece = unread[0]
-        if flags & socket.MSG_PEEK:
+        if flags and flags & socket.MSG_PEEK:  # an operation on an enum is slow
             return piece[:size]
         if len(piece) <= size:
             del unread[0]

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import faulthandler
 import gc
+import itertools
 import signal
+import sys
 import threading
 import weakref
 from concurrent.futures import ThreadPoolExecutor
@@ -206,3 +208,33 @@ def test_a_fork_during_a_request_has_its_collector_and_its_handlers(server, hand
         midway(lambda: seen.append(threads.submit(in_fork, is_as_usual).result()))
         server.client().eval(LOG, 0)
     assert seen == [True]
+
+
+def test_an_exception_at_any_step_around_a_request_leaves_everything_as_it_was(server, handle):
+    client, usual, on_interrupt = server.client(), gc.get_threshold(), signal.getsignal(signal.SIGINT)
+    client.ping()
+    sock = client.connection_pool.get_connection()._sock
+    handle(ring)
+
+    def signal_at(step):
+        calls = itertools.count()
+
+        def count(frame, event, argument):
+            if event in ("call", "c_return") and frame.f_code.co_filename == atomic.__file__ and next(calls) == step:
+                sys.setprofile(None)
+                signal.raise_signal(signal.SIGUSR1)
+
+        sys.setprofile(count)
+        try:
+            sock.sendall(b"INCR a\r\nINCR b\r\n")
+        except Alarm:
+            return True
+        finally:
+            sys.setprofile(None)
+        return False
+
+    for step in itertools.takewhile(signal_at, itertools.count()):
+        assert (signal.getsignal(signal.SIGUSR1), gc.get_threshold()) == (ring, usual), step
+        assert signal.getsignal(signal.SIGINT) is on_interrupt, step
+        assert client.get("a") == client.get("b"), step
+    assert int(client.get("a")) > 1
