@@ -9,6 +9,8 @@ import venv
 from collections.abc import Sequence
 from pathlib import Path
 
+from tests.support.archives import extract_all
+
 from .suites import Suite
 
 
@@ -43,5 +45,5 @@ class Workspace:
     def unpack(self, suite: Suite, into: Path) -> Path:
         """A fresh copy of a suite's sources in an empty folder."""
         with tarfile.open(next(self.folder_of(suite).glob("*.tar.gz"))) as archive:
-            archive.extractall(into, filter="data")
+            extract_all(archive, into)
         return next(into.iterdir())

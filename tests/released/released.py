@@ -13,10 +13,10 @@ from collections.abc import Sequence
 from functools import cache
 from io import BytesIO
 from pathlib import Path
-from typing import Any
 
 import pytest
 
+from tests.support.archives import extract_all
 from tests.support.processes import Node, OptionValue
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -46,8 +46,7 @@ def source(commit: str = COMMIT) -> Path:
     folder = Path(tempfile.mkdtemp(prefix="shardkv-released-"))
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
     with tarfile.open(fileobj=BytesIO(packed.stdout)) as archive:
-        guard: Any = {"filter": "data"} if hasattr(tarfile, "data_filter") else {}  # since Python 3.11.4
-        archive.extractall(folder, **guard)
+        extract_all(archive, folder)
     return folder
 
 
