@@ -43,7 +43,7 @@ class Turns:
     def __init__(self, stop_script: Callable[[], bool]) -> None:
         """``stop_script`` makes the running script end soon. It returns False if it cannot."""
         self._stop_script = stop_script
-        self._lock = new_lock()
+        self._lock = new_reentrant_lock()  # It knows its owner, so no other thread can release it.
         self._thread: int | None = None
 
     @property
@@ -61,28 +61,40 @@ class Turns:
             signals.hold()
             try:
                 _collector.pause(signals)
-                while not (self._lock.acquire(False) or self._lock.acquire(True, _TURN_SECONDS)):
-                    pass
-                try:
-                    self._thread = thread
-                    return work(*arguments)
-                finally:
-                    signals.ending = True
-                    self._thread = None
-                    self._lock.release()
+                while not self._lock.acquire(False):
+                    self._wait(signals)
+                self._thread = thread
+                return work(*arguments)
             finally:
-                _collector.resume(signals)
+                # Another thread can raise an exception in this one after any call, as rq's time limit does. So no call
+                # comes before the release.
+                signals.ending = True
+                if self._thread == thread:
+                    self._thread = None
+                try:
+                    self._lock.release()
+                except RuntimeError:
+                    pass  # The exception came before the turn.
         finally:
             signals.ending = True
             try:
+                _collector.resume(signals)
                 signals.restore()
-            except BaseException:  # a handler that was back already has raised it
+            except BaseException:  # another thread has raised it, or a handler that was back already
+                _collector.resume(signals)
                 signals.restore()
                 raise
             finally:
                 signals.released = True
                 if signals.waiting or signals.raised is not None:
                     signals.deliver()
+
+    def _wait(self, signals: _HeldSignals) -> None:
+        """Wait until the turn is free. The collector may run meanwhile, or waiting threads would stop it for good."""
+        _collector.resume(signals)
+        if self._lock.acquire(True, _TURN_SECONDS):
+            self._lock.release()
+        _collector.pause(signals)
 
     def stop_script(self) -> bool:
         """Make the script of the calling thread end soon. Returns False if it runs none."""
@@ -124,6 +136,11 @@ class _Collector:
 _collector: Final = _Collector()
 
 
+def _runs_code(handler: object) -> bool:
+    """asyncio's handler does nothing. Its loop learns of a signal from a descriptor, and would see a reminder too."""
+    return callable(handler) and getattr(handler, "__name__", "") != "_sighandler_noop"
+
+
 class _HeldSignals:
     """Stands in for all signal handlers during one turn.
 
@@ -153,7 +170,7 @@ class _HeldSignals:
         everything = [*map(_get_handler, _SIGNALS)]
         known, handlers = self._known
         if everything != known:
-            handlers = {number: each for number, each in zip(_SIGNALS, everything, strict=True) if callable(each)}
+            handlers = {number: each for number, each in zip(_SIGNALS, everything, strict=True) if _runs_code(each)}
             _HeldSignals._known = everything, handlers
         self._handlers = handlers
         for number, handler in handlers.items():
@@ -173,6 +190,7 @@ class _HeldSignals:
                 self._special_actions += ((number, action),)
                 signal_action(number, None, usual := SignalAction())
                 _HeldSignals._usual_action = essence_of_action(usual)
+                signal_action(number, action, None)
 
     def __call__(self, number: int, frame: FrameType | None) -> None:
         if self.released:  # exceptions of other handlers have cut ``restore`` short

@@ -149,6 +149,7 @@ class Pool:
     def __init__(self) -> None:
         self._process = os.getpid()
         self._idle: dict[tuple[object, ...], list[Started]] = {}
+        self._used: list[tuple[Any, Callable[..., Any], dict[str, Any]]] = []  #: idle, and as a test has left them
         self.lent: list[Started] = []
 
     @contextmanager
@@ -156,14 +157,10 @@ class Pool:
         """A new server, at the address of an idle one if there is any."""
         key = (kind, *sorted((name, str(value)) for name, value in options.items()))
         idle, process = self._idle.setdefault(key, []), os.getpid()
-        started = kind(**options)
-        try:
-            if idle:
-                started.take_over(cast("Kept", idle.pop()))  # the key names its kind
-            started.start()
-        except BaseException:
-            started.stop()
-            raise
+        earlier = cast("Kept", idle.pop()) if idle else None  # the key names its kind
+        if process == self._process:
+            self._renew_used(earlier)
+        started = _started(kind, options, earlier)
         self.lent.append(started)
         try:
             yield started
@@ -171,8 +168,18 @@ class Pool:
             self.lent.remove(started)
             if process == self._process:
                 idle.append(started)
+                self._used.append((started, kind, options))
             elif process == os.getpid():  # A forked test has started it, and no later test runs in that process.
                 started.stop()
+
+    def _renew_used(self, taken: Started | None) -> None:
+        """An idle server may be the replica of another one, and would connect to the node that gets that address."""
+        from . import Server
+
+        while self._used:
+            used, kind, options = self._used.pop()
+            if used is not taken and isinstance(used, Server):
+                _started(kind, options, used)
 
     def close(self) -> None:
         """Stop them all."""
@@ -180,6 +187,19 @@ class Pool:
             for started in [*self.lent, *(one for idle in self._idle.values() for one in idle)]:
                 stops.callback(started.stop)
             self._idle.clear()
+
+
+def _started(kind: Callable[..., Kept], options: dict[str, Any], earlier: Kept | None) -> Kept:
+    """Start a new server or cluster. The ``earlier`` object then stands for it, in case the suite has kept it."""
+    started = kind(**options)
+    try:
+        if earlier is not None:
+            started.take_over(earlier)
+            earlier.__dict__, started = vars(started), earlier
+        return started.start()
+    except BaseException:
+        started.stop()
+        raise
 
 
 class Engines:

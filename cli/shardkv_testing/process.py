@@ -71,13 +71,13 @@ class Forked:
         self._started = start_time(self.pid)  #: tells it from a later process with the same pid
 
     @property
-    def _is_inherited(self) -> bool:
+    def is_inherited(self) -> bool:
         """Whether this is a fork of the process that started it. A fork must not use its parent's spawner."""
         return self._spawner.owner != os.getpid()
 
     def poll(self) -> int | None:
         """The exit code, or None while it runs. A fork cannot learn the code, and gets that of a killed process."""
-        if self.returncode is None and not self._is_inherited:
+        if self.returncode is None and not self.is_inherited:
             self.returncode = self._spawner.ended(self.pid)
         elif self.returncode is None and not self._exists():
             self.returncode = -signal.SIGKILL
@@ -96,7 +96,7 @@ class Forked:
         """After SIGSTOP it has stopped when this returns."""
         if self.poll() is not None:
             return
-        if not self._is_inherited:
+        if not self.is_inherited:
             self._spawner.signal(self.pid, number)
             return
         with suppress(ProcessLookupError):
@@ -214,8 +214,13 @@ class ServerProcess(Started):
     @real_files()
     def begin(self) -> None:
         """Start it and return at once. Raises ServerFault."""
+        self._refuse_inherited()
         self.process = self._launch()
         self.pid = self.process.pid
+
+    def _refuse_inherited(self) -> None:
+        if isinstance(self.process, Forked) and self.process.is_inherited:
+            raise ServerFault("a forked process cannot start its parent's node again, which would end with the fork")
 
     def move(self, port: int) -> None:
         """Use another port from the next start on."""
@@ -256,6 +261,7 @@ class ServerProcess(Started):
 
     def restart(self) -> Self:
         """Restart it with the same files and port. If it runs, it is stopped gracefully first."""
+        self._refuse_inherited()
         self.tampered = True
         self.terminate()
         return self.start()

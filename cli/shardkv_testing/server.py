@@ -15,6 +15,7 @@ from shardkv_cli.spawner import Spawner, SpawnFault
 
 from shardkv.errors import ReplyError
 
+from .fake_files import real_files
 from .options import node_options, words_of
 from .ports import NODE_ADDRESSES
 from .process import START_SECONDS, STOP_SECONDS, TRIES, Forked, ServerFault, ServerProcess, Started, wait_for
@@ -87,7 +88,8 @@ class Server(ServerProcess):
         self.port, self.request = port, Requests(self.host, port, self.password)
 
     def take_over(self, earlier: Server) -> None:
-        """Before the start: end a node with the same options at once, remove its folder, and take its port."""
+        """Before the start: end a node with the same options at once, remove its files, and take its port and
+        the path of its folder, which may have a Unix socket."""
         if "dir" in earlier.options:  # The files in the user's folder stay, so they must hold no keys.
             with suppress(OSError, ReplyError):
                 earlier.wipe()
@@ -95,6 +97,8 @@ class Server(ServerProcess):
             earlier.kill()
         earlier.stop()
         self.move(earlier.port)
+        with real_files(), suppress(OSError):
+            self.folder, earlier._folder_is_ours = self.folder.rename(earlier.folder), False
 
     def stop(self) -> None:
         """Stop the node gracefully and remove its folder."""

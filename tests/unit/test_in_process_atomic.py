@@ -238,3 +238,34 @@ def test_an_exception_at_any_step_around_a_request_leaves_everything_as_it_was(s
         assert signal.getsignal(signal.SIGINT) is on_interrupt, step
         assert client.get("a") == client.get("b"), step
     assert int(client.get("a")) > 1
+
+
+def test_an_exception_from_another_thread_leaves_no_turn_taken():
+    """It arrives when the waiting thread gets the lock, as rq's time limit does."""
+    turns, raised = atomic.Turns(lambda: False), []
+    lock = turns._lock
+
+    def acquire(*arguments):
+        lock.acquire(*arguments)
+        raise Alarm
+
+    turns._lock = SimpleNamespace(acquire=acquire, release=lock.release)
+    threshold = gc.get_threshold()
+    with pytest.raises(Alarm):
+        turns.run(raised.append, "never")
+    turns._lock = lock
+    with ThreadPoolExecutor(1) as other:
+        assert other.submit(lock.acquire, False).result()
+    assert (raised, gc.get_threshold()) == ([], threshold)
+
+
+def test_a_thread_that_waits_for_its_turn_lets_the_collector_run():
+    turns, thresholds, answers = atomic.Turns(lambda: False), [], iter([False, False, True])
+
+    def acquire(blocking, *_):
+        thresholds.append((blocking, bool(gc.get_threshold()[0])))
+        return next(answers)
+
+    turns._lock = SimpleNamespace(acquire=acquire, release=lambda: None)
+    turns.run(int)
+    assert thresholds == [(False, False), (True, True), (False, False)]

@@ -111,6 +111,30 @@ def test_a_folder_of_the_user(shardkv_servers, tmp_path_factory, turn):
     assert "10 passed" in said, said
 
 
+def test_a_kept_server_stays_usable_and_no_idle_replica_joins_the_next_test(tmp_path: Path) -> None:
+    tests = """
+import pytest, redis
+
+kept = {}
+
+@pytest.mark.parametrize("turn", range(3))
+@pytest.mark.shardkv(unixsocket="node.sock")
+def test_kept(shardkv_server, turn):
+    assert kept.setdefault("server", shardkv_server).request("INCR", "a") == 1
+    with redis.Redis(unix_socket_path=kept.setdefault("path", f"{shardkv_server.folder}/node.sock")) as client:
+        assert client.incr("a") == 2
+
+def test_replication(shardkv_servers):
+    primary, kept["replica"] = shardkv_servers(), shardkv_servers()
+    kept["replica"].request("REPLICAOF", primary.host, primary.port)
+
+def test_alone(shardkv_server):
+    assert shardkv_server is not kept["replica"]
+    assert kept["replica"].request("ROLE")[0] == "master"
+"""
+    assert "5 passed" in run(tmp_path, tests)
+
+
 def test_what_a_kept_client_writes_between_tests_is_gone(tmp_path: Path) -> None:
     tests = """
 KEPT = []

@@ -176,3 +176,14 @@ def test_a_fork_that_leaves_the_block_lets_the_node_run(server: shardkv.Server) 
     assert in_fork(lambda: server.__exit__(None, None, None) is None)
     assert server.request("PING") == "PONG"
     assert server.folder.exists()
+
+
+def test_a_fork_cannot_restart_the_node_of_its_parent() -> None:
+    def is_refused() -> bool:
+        with pytest.raises(shardkv.ServerFault) as refusal:
+            server.restart()
+        return "a forked process cannot start" in str(refusal.value)
+
+    with shardkv.Server() as server:
+        assert in_fork(is_refused)
+        assert server.request("PING") == "PONG"
