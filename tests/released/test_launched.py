@@ -22,6 +22,7 @@ pytestmark = [pytest.mark.wire, pytest.mark.parametrize("release", RELEASES)]
 def unpack(release: str, folder: Path, first_port: int) -> None:
     """Copy a release's files, with this folder's path and with free ports."""
     shutil.copytree(DATA / release / "launched", folder, dirs_exist_ok=True)
+    (folder / "cluster/cluster-secret").chmod(0o600)  # git does not keep the mode.
     moved = {str(port + bus): str(first_port + at + bus) for at, port in enumerate(PORTS) for bus in (0, 10_000)}
     for file in folder.rglob("*.conf"):
         text = re.sub(rf"(?<=[ :@])({'|'.join(moved)})\b", lambda found: moved[found[0]], file.read_text())
