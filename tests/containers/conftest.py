@@ -14,7 +14,12 @@ collect_ignore_glob = [] if FOLDER_VARIABLE in os.environ else ["test_*.py"]
 
 @pytest.fixture
 def podman() -> Iterator[None]:
-    """Removes the containers and volumes of a test."""
+    """Removes the containers and volumes of a test, and those that an interrupted run has left in a kept folder."""
+    remove_containers()
     yield
+    remove_containers()
+
+
+def remove_containers() -> None:
     run("podman", "rm", "--all", "--force", "--time", 0)
     run("podman", "volume", "prune", "--force")

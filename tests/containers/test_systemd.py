@@ -207,7 +207,8 @@ def test_three_launchers_keep_every_write_through_restarts_a_crash_and_a_reboot(
     hosts = [Host(network, side, tmp_path) for side in SIDES]
     addresses = [host.address for host in hosts]
     commands = CREATE.replace("10.0.0.{1,2,3}", "{" + ",".join(addresses) + "}").replace("10.0.0.1", addresses[0])
-    *settings, create, add_user, check, _ = commands.splitlines()
+    *settings, create, add_user, loop, _ = commands.splitlines()
+    check = loop.removeprefix("until ").partition(";")[0]
     install = ["cd /source", "cp -r /srv/files /etc/shardkv", *INSTALL.splitlines()[1:]]
 
     def admin(command: str) -> str:
