@@ -140,15 +140,15 @@ def is_primary(node):
 
 
 @BOTH_DURABILITIES
-def test_a_host_that_is_down_is_replaced_and_reported_if_it_boots_again(cluster):
-    replica = next(node for node in cluster.on(3) if not is_primary(node))
+def test_a_host_that_is_down_is_replaced_and_stays_out_if_it_boots_again(cluster):
     kill(cluster.on(3))
     cluster.paste(cluster.diagnosis("3 of 3 shards serve", "the host 127.0.0.3 (3 nodes) is unreachable."))
     cluster.assert_recovered()
     assert all("givenUp" in (node.folder / "nodes.conf").read_text() for node in cluster.on(1, 2))
     start(cluster.on(3))
-    wait_for(lambda: f"not in the cluster: {replica.place}" in cluster.admin("check", cluster.seed), 60)
+    wait_for(lambda: all(b"phase:given-up" in node.ask("INFO") for node in cluster.on(3)), 60)
     kill(cluster.on(3))
+    cluster.assert_readable()
 
 
 @BOTH_DURABILITIES
