@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from shardkv.config import Config
 from shardkv.errors import ReplyError
 from shardkv.state.versions import REDIS_VERSION, SHARDKV_VERSION
 from tests.support.engine_client import BEGIN, EngineClient, decode_all, refused
@@ -376,3 +377,10 @@ def test_config_set_refuses_one_option_under_both_of_its_names(kv: EngineClient)
     with refused("ERR CONFIG SET failed (possibly related to argument 'slave-priority') - duplicate parameter"):
         kv("CONFIG", "SET", "replica-priority", 1, "slave-priority", 2)
     assert kv("CONFIG", "GET", "replica-priority") == ["replica-priority", "100"]
+
+
+def test_min_replicas_to_write_applies_from_the_start() -> None:
+    config = Config()
+    config.assign(Config.min_replicas_to_write, 1)
+    with pytest.raises(ReplyError, match="NOREPLICAS"):
+        EngineClient(config=config)("SET", "a", 1)

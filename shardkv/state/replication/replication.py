@@ -112,6 +112,7 @@ class Replication:
         self.stopping = Stopping(config, world, readiness, time, sessions, waiting, downstream, sharding)
         clients.on_disconnect = self.gone
         readiness.on_unpause = self._unpaused
+        downstream.check_min_replicas()
 
     def configure(self) -> None:
         """Call after the role, the link's state or ``replica-serve-stale-data`` has changed."""
