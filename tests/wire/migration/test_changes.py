@@ -182,7 +182,9 @@ def test_an_import_ends_when_its_frozen_source_is_replaced():
         source.pause()
         ask(successor, "CLUSTER FAILOVER TAKEOVER")
         wait_for(lambda: state(target) == "failed" and successor.has_taken(slot))
+        # The voters back the frozen primary until it steps down, and a handover needs them to back its successor.
+        source.resume()
+        cluster.wait_until_ok()
         ask(successor, f"CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {target.id}")
         finish(successor)
         assert ask(target, "GET b") == "1"
-        source.kill()
