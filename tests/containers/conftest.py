@@ -22,4 +22,6 @@ def podman() -> Iterator[None]:
 
 def remove_containers() -> None:
     run("podman", "rm", "--all", "--force", "--time", 0)
+    if unknown := run("podman", "ps", "--all", "--external", "--quiet").split():  # Only the storage has kept them.
+        run("podman", "rm", "--force", *unknown)
     run("podman", "volume", "prune", "--force")
