@@ -61,15 +61,20 @@ def _control_groups(controller: str) -> list[Path]:
     return folders
 
 
+def _stat_fields(pid: int) -> list[str] | None:
+    """The fields of /proc/PID/stat from the third on, which is the state; None if there is no such process."""
+    try:
+        # The name in brackets may hold anything, so the fields begin after the last bracket.
+        return (_PROC / f"{pid}/stat").read_text("utf-8", "replace").rpartition(")")[2].split()
+    except (FileNotFoundError, ProcessLookupError):
+        return None
+
+
 def start_time(pid: int) -> str | None:
     """The system's own text for when a process began; None if there is none with this pid, or only its zombie."""
     if _has_proc():
-        try:
-            # The name in brackets may hold anything; what follows the last bracket begins with field 3.
-            fields = (_PROC / f"{pid}/stat").read_text("utf-8", "replace").rpartition(")")[2].split()
-        except (FileNotFoundError, ProcessLookupError):
-            return None
-        return None if fields[0] == "Z" else fields[19]
+        fields = _stat_fields(pid)
+        return None if fields is None or fields[0] == "Z" else fields[19]
     shown = _output("ps", "-o", "stat=", "-o", "lstart=", "-p", str(pid)).split(None, 1)
     return None if len(shown) < 2 or shown[0].startswith("Z") else shown[1].strip()
 
@@ -77,9 +82,8 @@ def start_time(pid: int) -> str | None:
 def is_stopped(pid: int) -> bool:
     """Whether a process has been stopped by a signal. This also works for one that is not a child."""
     if _has_proc():
-        with suppress(FileNotFoundError, ProcessLookupError):
-            return (_PROC / f"{pid}/stat").read_text("utf-8", "replace").rpartition(")")[2].split()[0] in "Tt"
-        return False
+        fields = _stat_fields(pid)
+        return fields is not None and fields[0] in "Tt"
     return _output("ps", "-o", "stat=", "-p", str(pid)).strip().startswith("T")
 
 
