@@ -184,16 +184,10 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
         has_news = not says_the_same(header, peer.arrivals.known_header) or header.summary != core.summary.of(core.view)
         if core.relies_on_voters and not (needs_pong or has_news):
             peer.pings.postpone(core.now)
-    peer.announced.summary = header.summary
+    _record_announced(core, peer, header)
     if peer.id in core.view.voter_list.ids:
         compare_with_voter(core, peer)
     learn_chain(peer, header.hint)
-    peer.announced.offset = header.offset
-    peer.announced.discovered = bool(header.mflags & DISCOVERED)
-    peer.announced.relay_key, peer.announced.is_since_0_8 = header.relay_key, bool(header.version)
-    peer.announced.shares_config, peer.announced.takes_secret = header.shared is not None, header.takes_secret
-    peer.announced.keys, peer.announced.position = header.keys, header.position
-    peer.announced.is_in_shard = header.shard_id == core.view.me.shard_id or header.primary == core.view.myself
     if peer.id == core.view.me.primary:
         if not header.ok and silence < core.settings.node_timeout:
             core.replica_staleness.discount(core.now, silence)
@@ -206,13 +200,23 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
     if link < 0 and peer.links.inbound != link:
         core.add_inbound(peer, link)
     learn_current_epoch(core, header)
-    peer.announced.is_before_0_9 = header.version < LEADERS_VERSION
-    peer.announced.knows_voters = header.voters is not None
     if header.voters is not None and header.voters > core.view.voter_list:
         adopt_list(core, header.voters)
     if header.primary is not None:
         elected_in = header.config_epoch if header.leader is None else header.leader.epoch
         core.promises.take_back(header.shard_id, peer.id, elected_in)
+
+
+def _record_announced(core: Core, peer: Peer, header: Header) -> None:
+    """Record what a header says about its sender. The answer to a handshake must leave none of this unknown."""
+    announced = peer.announced
+    announced.summary, announced.relay_key = header.summary, header.relay_key
+    announced.offset, announced.keys, announced.position = header.offset, header.keys, header.position
+    announced.is_in_shard = header.shard_id == core.view.me.shard_id or header.primary == core.view.myself
+    announced.discovered = bool(header.mflags & DISCOVERED)
+    announced.shares_config, announced.takes_secret = header.shared is not None, header.takes_secret
+    announced.is_since_0_8, announced.is_before_0_9 = bool(header.version), header.version < LEADERS_VERSION
+    announced.knows_voters = header.voters is not None
 
 
 def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, known: bool) -> None:
@@ -366,10 +370,7 @@ def _identify(core: Core, event: Received, header: Header) -> bool:
         peer = core.recognise(about, met)
         core.log("verbose", f"Handshake with node {header.sender} completed.")
         peer.arrivals.last = core.now
-        peer.announced.offset, peer.announced.keys = header.offset, header.keys
-        peer.announced.position = header.position
-        peer.announced.knows_voters = header.voters is not None
-        peer.announced.is_before_0_9 = header.version < LEADERS_VERSION
+        _record_announced(core, peer, header)
         learn_current_epoch(core, header)
         if header.voters is not None and header.voters > core.view.voter_list:
             adopt_list(core, header.voters)  # Otherwise this node would dial all the nodes in the gossip at once.
