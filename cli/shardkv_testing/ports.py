@@ -6,7 +6,6 @@ import errno
 import os
 import random
 import socket
-from itertools import count
 from typing import Final
 
 BUS_OFFSET: Final = 10_000
@@ -18,8 +17,10 @@ NODE_ADDRESSES: Final[set[str]] = set()
 
 #: A node listens on all addresses, so a listener on any of them is in its way. On macOS only one on the same is.
 _HOSTS: Final = ((socket.AF_INET, "127.0.0.1"), (socket.AF_INET, "0.0.0.0"), (socket.AF_INET6, "::"))
-_TRIES: Final = 100
+_TRIES: Final = 1000
 _pick = random.SystemRandom()
+#: The latest ports that this process has chosen. They look free while their servers start or restart.
+_chosen: Final[list[int]] = []
 
 
 def own_ports() -> range:
@@ -36,11 +37,21 @@ def own_ports() -> range:
 
 def free_port() -> int:
     """A port that is free, and so is its bus port. Another process may still take it."""
+    return free_run_of_ports(1)
+
+
+def free_run_of_ports(count: int) -> int:
+    """The first of ``count`` such ports in a row. Raises OSError if there are none."""
     own = own_ports()
-    for tries in count():  # very many workers have few ports each, and need the others'
-        if is_free(port := _pick.choice(own if tries < _TRIES else range(FIRST, LAST))):
-            break
-    return port
+    for ports in own, range(FIRST, LAST):  # very many workers have few ports each, and need the others'
+        for _ in range(_TRIES):
+            first = _pick.choice(ports)
+            run = range(first, first + count)
+            if all(port in ports and port not in _chosen for port in run) and all(map(is_free, run)):
+                _chosen.extend(run)
+                del _chosen[: -len(own) // 5]  # A long test suite needs each port more than once.
+                return first
+    raise OSError(errno.EADDRINUSE, f"no {count} free port(s) in a row between {FIRST} and {LAST}")
 
 
 def is_free(port: int) -> bool:

@@ -10,6 +10,7 @@ from collections.abc import Iterator, MutableMapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
+from hiredis import ProtocolError
 from shardkv_cli.platforms import NO_NODES
 from shardkv_cli.spawner import Spawner, SpawnFault
 
@@ -110,7 +111,8 @@ class Server(ServerProcess):
         """Whether this process, rather than another on its port, is serving clients."""
         try:
             reported: str = self.request("INFO", "server", "persistence")
-        except OSError:
+        except (OSError, ProtocolError):
+            self.request.close()
             return False
         except ReplyError as refusal:
             return not refusal.text.startswith("LOADING")
