@@ -196,13 +196,10 @@ class Production:
     def running(self) -> list[Host]:
         return [host for host in self.hosts if not host.ended]
 
-    def wait_until_healthy(self, seconds: float = 90) -> None:
-        """Until ``check`` passes."""
-
-        def passes() -> bool:
-            return bool(self.admin("check", self.running()[0].place))
-
-        wait_for(passes, seconds)
+    def wait_until_healthy(self, seconds: float = 90) -> str:
+        """Wait until ``check`` passes, and return what it says. On a busy machine a replica may fall behind at any
+        time, so a single ``check`` can fail by chance."""
+        return wait_for(lambda: self.admin("check", self.running()[0].place), seconds, "check passes")
 
     def primary(self) -> Host:
         """The first of the running primaries."""

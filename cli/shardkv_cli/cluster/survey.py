@@ -316,11 +316,26 @@ async def survey(address: Address, access: Access) -> Survey:
                 line, place, failure=failure.message, refuses_tool=sign is SignOfLife.ERROR_REPLY, sign_of_life=sign
             )
 
-    reports = [report for report in await each(lines, ask) if isinstance(report, NodeReport)]
+    async def ask_all(asked: Sequence[NodeLine]) -> dict[str, NodeReport]:
+        return {report.line.id: report for report in await each(asked, ask) if isinstance(report, NodeReport)}
+
+    first = await ask_all(lines)
+    reports = (first | await ask_all(_disagreeing(first))).values()
     # Drop flags that depend on which node was queried, to keep the output stable.
     bare = [replace(r, line=replace(r.line, flags=tuple(f for f in r.line.flags if f != "myself"))) for r in reports]
     bare = [replace(node, former_address=former.get(node.line.id)) if node.failure else node for node in bare]
     return Survey(address, tuple(replace(node, votes=node.line.id in voters) for node in in_order(bare)))
+
+
+def _disagreeing(reports: Mapping[str, NodeReport]) -> list[NodeLine]:
+    """The replicas that count themselves as in sync although their primaries do not, and those primaries. They are
+    asked once more, because the in-sync set may have changed between their answers."""
+    ids: set[str] = set()
+    for node in reports.values():
+        primary = reports.get(node.line.primary or "")
+        if primary and primary.in_sync and node.quorum and not node.outside_set and not node.is_in_sync_with(primary):
+            ids |= {node.line.id, primary.line.id}
+    return [node.line for node in reports.values() if node.line.id in ids]
 
 
 async def read_options(client: Client, *names: str) -> dict[str, str]:

@@ -7,7 +7,7 @@ import socket
 import pytest
 
 from shardkv.resp.request_bytes import pack_request
-from tests.support.processes import Node
+from tests.support.processes import Node, wait_for
 from tests.support.production import Production
 
 pytestmark = pytest.mark.wire
@@ -49,5 +49,5 @@ def test_long_requests_and_replies_leave_equal_copies_in_production():
         requests = [("ZREMRANGEBYRANK", "z", 0, 4999), ("LRANGE", "l", 0, -1), ("ZRANGE", "z", 0, -1)]
         assert client.pipeline(requests) == [5000, [b"x" * 1000] * 5000, names[5000:]]
         assert client.must("EVAL", "return #redis.call('zpopmax', KEYS[1], 4500)", 1, "z") == 9000
-        cluster.wait_until_healthy()
-        assert "2 of 2 replica(s) have" in cluster.admin("check", "--data", cluster.primary().place)
+        report = wait_for(lambda: cluster.admin("check", "--data", cluster.primary().place), 90, "check passes")
+        assert "2 of 2 replica(s) have" in report

@@ -130,7 +130,7 @@ def test_a_rebooted_cluster_survives_its_busiest_host_and_redis_cli_removes_a_vo
     assert "warning" not in cluster.wait_until_healthy()
     assert "All 16384 slots covered" in cluster.redis_cli("--cluster", "check", cluster.seed)
     wait_for(lambda: cluster.admin("top", cluster.seed, "--once").count(" 2/2 ") == 3, 60)
-    cluster.admin("check", cluster.seed, "--data")
+    wait_for(lambda: cluster.admin("check", cluster.seed, "--data"), 120, "check passes")
 
 
 def test_the_unit_runs_the_command_of_the_manual_with_the_restrictions_of_a_node():

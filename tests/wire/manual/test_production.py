@@ -138,7 +138,7 @@ def test_a_lost_primary_is_replaced_by_a_reused_host():
             "10.0.0.1:7000": cluster.running()[0].place,
         }
         cluster.follow("\n".join(steps("docs/operating.md", "## Replacing a host")), places)
-        assert "warning" not in cluster.admin("check", new.place)
+        assert "warning" not in wait_for(lambda: cluster.admin("check", new.place), 90, "check passes")
         for host in cluster.running():
             assert (host.ask("ACL", "USERS"), host.ask("CONFIG", "GET", "hz")[1]) == ([b"app", b"default"], b"10")
 
@@ -169,8 +169,7 @@ def test_one_shard_grows_into_three():
                 cluster.add_host(number, port).start()
         added = {"10.0.0.{1,2,3}:{7001,7002}": " ".join(host.place for host in cluster.hosts[3:])}
         cluster.follow("\n".join(steps("docs/operating.md", "## From one shard to three")), added)
-        cluster.wait_until_healthy()
-        report = cluster.admin("check", cluster.hosts[0].place)
+        report = cluster.wait_until_healthy()
         assert "3 primaries with 2 replica(s) each" in report
         assert "warning" not in report
         assert len(cluster.hosts[0].ask("CLUSTER", "SHARDS")) == 3

@@ -9,6 +9,11 @@ from contextlib import contextmanager, suppress
 from threading import Event, Thread
 
 import pytest
+import trio
+from shardkv_cli.access import Access
+from shardkv_cli.address import Address
+from shardkv_cli.cluster import survey
+from shardkv_cli.cluster.check import unlinked
 from shardkv_testing.cluster import Cluster
 
 from tests.support.forks import run_admin
@@ -204,3 +209,26 @@ def test_a_node_that_is_cut_from_the_primary_alone_closes_its_endpoint_port():
         wait_for(lambda: is_open(cut.endpoint_port), 30, "the port is open again")
         with connect(cut) as client:
             assert client("PING") == "PONG"
+
+
+@pytest.mark.extended
+def test_a_survey_asks_again_if_the_set_changes_between_two_answers(monkeypatch):
+    with Cluster(shards=1, replicas=2, min_replicas_to_write=1, **PATIENT) as cluster:
+        primary, _, slow = cluster.nodes
+
+        def is_in_sync():
+            return primary.facts()["durability_copies_in_sync"] == "3" and slow.facts()["durability_in_sync"] == "1"
+
+        async def ask_the_replica_last(lines, ask):
+            monkeypatch.undo()
+            slow.pause()
+            with steady_writes(primary):
+                wait_for(lambda: slow.id not in survey.awaited_in(primary.facts()), 30, "the replica has left the set")
+            early = [await ask(line) for line in lines if line.id != slow.id]
+            slow.resume()
+            wait_for(is_in_sync, 60)
+            return early + [await ask(line) for line in lines if line.id == slow.id]
+
+        wait_for(is_in_sync, 60)
+        monkeypatch.setattr(survey, "each", ask_the_replica_last)
+        assert not list(unlinked(trio.run(survey.survey, Address("127.0.0.1", primary.port), Access(timeout=30))))
