@@ -27,7 +27,6 @@ class Faults:
     ):
         self.world, self.dice, self.places = world, dice, places
         self._kinds, self._lengths, self._is_local = kinds, lengths, is_local
-        self.has_forced_past_a_handover = False
         self._cuts = {}  #: by fault, the senders and receivers between which nothing passes
         self._crashed = {}  #: by node, its fault
         self._numbers = count()
@@ -76,7 +75,6 @@ class Faults:
             elif kind == "no stream":
                 world.no_stream_until[name] = world.now + seconds
             elif kind in ("failover", "force") and name in world.up():
-                self.has_forced_past_a_handover |= kind == "force" and self._lacks_a_handover(name)
                 world.tell(name, Failover(force=kind == "force"))
             elif kind == "late snapshot":
                 world.send_snapshot(name, seconds)
@@ -97,13 +95,6 @@ class Faults:
             del self._crashed[name]
             self.world.note(f"start {name}")
             self.world.restart(name)
-
-    def _lacks_a_handover(self, name):
-        """Whether the voters would refuse this replica, because it is behind its primary's fence."""
-        world, primary = self.world, self.world.view(name).me.primary
-        cores = [world.machine(each)._core for each in world.up()]
-        fences = [core.peers[primary].announced.fence for core in cores if primary in core.peers]
-        return world.machine(name)._core.data.offset < max(fences, default=0)
 
     def _reconnect(self, fault):
         self._cuts.pop(fault, None)

@@ -85,6 +85,7 @@ class LivingWorld(MigratingWorld):
         self.faults = Counter()  #: by kind
         self.excused = set()  #: the acknowledged writes that the default durability may lose
         self.dissolved = set()  #: the shards whose last primary has left them, because it had no slots
+        self.has_forced_past_a_handover = False
         self.on_milestone = lambda name: None  #: called when a node's slots, role, vote or copy have changed
         self.no_stream_until = defaultdict(float)  #: by node, until when it can neither replicate nor be replicated
         self.lags_until = defaultdict(float)  #: by node, until when its links lose packets, which TCP sends again
@@ -318,6 +319,7 @@ class LivingWorld(MigratingWorld):
                 raise Violation(f"{host.name} is elected with the data of another shard")
             self._elected_at[me.shard_id] = self.now, host.name
             self._renewed_for[me.shard_id] = vote_seconds
+            self.has_forced_past_a_handover |= bool(is_forced) and core.data.offset < self._fence_of(before.primary)
             self._excuse_what_it_lacks(host.name)
         has_left = me.shard_id != before.shard_id and before.is_primary and me.is_replica
         if has_left and self._was_empty(host.name, before):
@@ -327,6 +329,11 @@ class LivingWorld(MigratingWorld):
             self.on_milestone(host.name)
         if me.slots or before.slots:
             self._check_single_server(host)
+
+    def _fence_of(self, primary):
+        """The offset below which the voters refuse a replica of this primary, unless its failover is forced."""
+        cores = [self.machine(name)._core for name in self.up()]
+        return max((core.peers[primary].announced.fence for core in cores if primary in core.peers), default=0)
 
     def _check_records(self, host):
         """An in-sync set that is recorded for the wrong shard does harm only much later, if at all."""
