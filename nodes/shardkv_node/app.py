@@ -280,6 +280,7 @@ class Node:
         self.world.reactor = self.reactor
         self.world.migrating = MigrateSender(self.reactor, self.world.cluster_tls)
         self.append_only.reactor = self.reactor
+        self.world.exit_inside_script = self._exit_inside_script
         self.world.shutdown_hooks += [self.append_only.before_shutdown, self.snapshots.before_shutdown]
         self.world.on_options_changed += [
             self._kernel_settings.options_changed,  # first, because this step and the next can fail
@@ -481,6 +482,13 @@ class Node:
                 stopping.by_signal = False  # the log has the reason, and the node goes on, as Redis does
             still_idle()
             self.reactor.flush_woken()
+
+    def _exit_inside_script(self) -> None:
+        """Finish a shutdown without returning to the running script. If the script ended, even with an error, the AOF
+        and the replicas would get the writes that it has made so far."""
+        with self._faults.contained("Shutting down"):
+            self._clean_up()
+        exit_process(0)
 
     def _clean_up(self) -> None:
         self.supervisor.stopping()

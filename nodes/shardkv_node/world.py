@@ -85,6 +85,7 @@ class NodeWorld:
         self.cluster: ClusterNode | None = None
         self.unix_listener: UnixListener | None = None
         self.stopping = trio.Event()
+        self.exit_inside_script: Callable[[], None] = exit_process
         self.shutdown_hooks: list[Callable[[Shutdown], None]] = []
         self.supervised = "no"
         self.tls = Tls(config, log)
@@ -389,7 +390,7 @@ class NodeWorld:
         """Let the reactor process other clients' requests during a slow script."""
         self.reactor.serve_meanwhile()
         if self.stopping.is_set():
-            self.reactor.abandon_script()
+            self.exit_inside_script()
 
     def debug_script(self, session: Session, work: Callable[[Conversation], bytes], *, forked: bool) -> bytes | None:
         """See World."""

@@ -383,10 +383,6 @@ class Reactor:
                 self.handle(fd, bits)
         self.end_round()
 
-    def abandon_script(self) -> None:
-        """End the running script for shutdown, even if it has written."""
-        self._engine.scripts.overtime.abandon()
-
     # ---- other descriptors
 
     def add_reader(self, fd: int, readable: Callable[[], None], give_up: Callable[[], None] | None = None) -> None:

@@ -195,6 +195,8 @@ def shutdown(
         return OK
     if failover and ctx.sharding.cluster is None:
         raise ReplyError("ERR SHUTDOWN FAILOVER is only supported in cluster mode.")
+    if ctx.readiness.busy is not None and nosave_save != "NOSAVE":  # A snapshot would have half of the script's writes.
+        return ctx.readiness.busy
     failed = ReplyError("ERR Errors trying to SHUTDOWN. Check logs.")
     save = None if nosave_save is None else nosave_save == "SAVE"
     try:

@@ -137,6 +137,6 @@ class Overtime:
         run.killed = True
 
     def abandon(self) -> None:
-        """Stop the script for a shutdown or an interrupt, even if it has written."""
+        """Stop the script for an interrupt of an in-process engine, even if it has written."""
         if self._calls.running is not None:
             self._calls.running.killed = True

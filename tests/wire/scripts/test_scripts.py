@@ -7,7 +7,9 @@ from collections.abc import Callable
 
 import pytest
 
+from tests.support.oracle import Redis
 from tests.support.processes import Node, wait_for
+from tests.support.replication import link_is_up
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
 
@@ -60,6 +62,41 @@ def test_a_script_that_has_written_ends_with_the_node() -> None:
         assert refusal.code == "UNKILLABLE"
         other.send("SHUTDOWN", "NOSAVE")
         wait_for(lambda: node.ended, what="the node ends")
+
+
+@pytest.mark.parametrize("in_transaction", [False, True])
+def test_a_shutdown_keeps_no_write_of_the_script_that_it_ends(in_transaction) -> None:
+    script = ("EVAL", f"redis.call('decrby', KEYS[1], 10) {LOOP}", 1, "balance")
+    requests = [("MULTI",), ("INCR", "balance"), script, ("INCR", "balance"), ("EXEC",)] if in_transaction else [script]
+    with (
+        Node(lua_time_limit=50, appendonly="yes", repl_diskless_sync_delay=0, pidfile="node.pid") as node,
+        Node(replicaof=(node.host, node.port)) as replica,
+        node.client() as runner,
+        node.client() as other,
+        replica.client() as reader,
+    ):
+        runner.must("SET", "balance", 100)
+        wait_for(lambda: reader("GET", "balance") == b"100", 60, "the replica has synced")
+        for request in requests:
+            runner.send(*request)
+        wait_for(lambda: busy(other), what="BUSY")
+        other.send("SHUTDOWN", "NOSAVE")
+        assert (node.process.wait(30), (node.folder / "node.pid").exists()) == (0, False)
+        wait_for(lambda: not link_is_up(reader), 30, "the replica has read the whole stream")
+        assert reader("GET", "balance") == b"100"
+        replica.kill()
+        with node.restart().client() as client:
+            assert client("GET", "balance") == b"100"
+
+
+@pytest.mark.parametrize("kind", [Node, Redis])
+def test_a_shutdown_that_could_save_half_of_a_script_is_refused(kind) -> None:
+    with kind(lua_time_limit=50) as node, node.client() as runner, node.client() as other:
+        runner.send("EVAL", LOOP, 0)
+        wait_for(lambda: busy(other), what="BUSY")
+        for options in (), ("SAVE",), ("NOW", "FORCE"):
+            assert other("SHUTDOWN", *options).text == BUSY
+        other.must("SCRIPT", "KILL")
 
 
 def test_a_client_that_goes_while_its_script_runs_is_no_harm() -> None:
