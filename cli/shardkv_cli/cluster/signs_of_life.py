@@ -14,6 +14,7 @@ from .survey import NodeReport, SignOfLife, Survey
 
 _STEPS: Final = {
     SignOfLife.ERROR_REPLY: "correct this user's password or permissions there, or what else the error names.",
+    SignOfLife.BUSY_SCRIPT: "wait for the script there, or send that node SCRIPT KILL (FUNCTION KILL for a function).",
     SignOfLife.EXPIRED_CERTIFICATE: "renew the certificate's files there, and restart those nodes.",
     SignOfLife.TLS_FAILURE: "correct the certificates there, or the TLS options of this tool.",
     SignOfLife.CONNECTION: "something accepts connections there. If a node hangs, stop it and start it again.",

@@ -27,6 +27,7 @@ class SignOfLife(Enum):
     """What shows that a node runs, although it could not be asked."""
 
     ERROR_REPLY = auto()  #: for example to a wrong password
+    BUSY_SCRIPT = auto()
     EXPIRED_CERTIFICATE = auto()
     TLS_FAILURE = auto()
     CONNECTION = auto()  #: its port accepts connections, and then closes them or stays silent
@@ -35,7 +36,7 @@ class SignOfLife(Enum):
 def _sign_of_life(failure: Failure) -> SignOfLife | None:
     match failure:
         case Refused():
-            return SignOfLife.ERROR_REPLY
+            return SignOfLife.BUSY_SCRIPT if failure.reply.code == "BUSY" else SignOfLife.ERROR_REPLY
         case ExpiredCertificate():
             return SignOfLife.EXPIRED_CERTIFICATE
         case TlsFailure():
@@ -313,7 +314,7 @@ async def survey(address: Address, access: Access) -> Survey:
         except Failure as failure:
             sign = _sign_of_life(failure)
             return NodeReport(
-                line, place, failure=failure.message, refuses_tool=sign is SignOfLife.ERROR_REPLY, sign_of_life=sign
+                line, place, failure=failure.message, refuses_tool=isinstance(failure, Refused), sign_of_life=sign
             )
 
     async def ask_all(asked: Sequence[NodeLine]) -> dict[str, NodeReport]:

@@ -41,6 +41,17 @@ def test_a_node_is_silent_only_once_its_port_is_closed(cluster_nodes) -> None:
     assert report().is_silent
 
 
+def test_check_advises_to_end_the_script_of_a_busy_node(cluster_nodes) -> None:
+    first, second = cluster_nodes(2, busy_reply_threshold=50, cluster_node_timeout=60_000)
+    ask(first, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    ask(first, "CLUSTER", "MEET", second.host, second.port)
+    wait_for(lambda: b"handshake" not in ask(first, "CLUSTER", "NODES"), 60)
+    with second.client() as runner:
+        runner.send("EVAL", "while true do end", 0)
+        wait_for(lambda: "send that node SCRIPT KILL" in admin("check", place(first)).output, 30)
+        second.kill()
+
+
 def test_a_node_tells_that_it_cannot_write_its_nodes_conf(cluster_nodes) -> None:
     [node] = cluster_nodes(1)
 
