@@ -322,3 +322,13 @@ def test_only_the_type_of_an_error_decides_whether_a_repetition_is_advised(kind)
     with pytest.raises(Failure) as raised, if_unfinished("repeat it"):
         raise kind("the key 'nothing was changed' is missing")
     assert ("repeat it" in raised.value.message) == (kind is Failure)
+
+
+def test_check_warns_of_a_replica_outside_the_cluster() -> None:
+    def warned_of(*followers):
+        findings = examine(agreed(but(SHARD, "a1", followers=followers)))
+        return [(finding.nodes, finding.serious) for finding in findings if finding.kind == "foreign-replica"]
+
+    members = [node.address for node in SHARD.nodes if node.line.primary]
+    assert warned_of(*members) == []
+    assert warned_of(*members, Address("z", 9)) == [(("z:9",), False)]
