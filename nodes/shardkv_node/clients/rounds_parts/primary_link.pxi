@@ -10,7 +10,6 @@ cdef IntField RECEIVED = int_field(Upstream, b"received", b"int")
 cdef OptionalIntField FSYNCED = optional_int_field(Upstream, b"fsynced", b"int | None")
 cdef FloatField LAST_IO = float_field(ReplicaLink, b"last_io", b"float")
 cdef ObjectField STREAMED = object_field(ReplicaLink, b"streamed", b"float | None")
-cdef object REPLCONF = b"REPLCONF", ACK = b"ACK", FACK = b"FACK"
 
 
 cdef bint read_primary(Rounds rounds) except -1:
@@ -71,17 +70,26 @@ cdef int acknowledge(Rounds rounds, object offset, object fsynced) except -1:
         rounds.fast_path.called_python = True
         rounds.replication.acknowledge(offset)
         return 0
-    words = [REPLCONF, ACK, number_text(offset)]
+    cdef char[128] text
+    cdef char *end = write_text(text, b"*3\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n")
+    end = write_bulk_number(end, offset)
     if fsynced is not None:
-        words += [FACK, number_text(fsynced)]
-    cdef bytes data = encode_words(words)
+        text[1] = c"5"
+        end = write_bulk_number(write_text(end, b"$4\r\nFACK\r\n"), fsynced)
     if rounds.secure_primary is None:
-        send(rounds.primary_fd, <char *>data, len(data), MSG_DONTWAIT | MSG_NOSIGNAL)
+        send(rounds.primary_fd, text, end - text, MSG_DONTWAIT | MSG_NOSIGNAL)
     else:
-        write_records(rounds.secure_primary, data)
+        write_records(rounds.secure_primary, text[: end - text])
     return 0
 
 
-cdef inline bytes number_text(long long number):
-    cdef char[24] text
-    return text[: write_digits(text, number) - text]
+cdef inline char *write_text(char *at, const char *text) noexcept:
+    memcpy(at, text, strlen(text))
+    return at + strlen(text)
+
+
+cdef inline char *write_bulk_number(char *at, long long number) noexcept:
+    """Write a number as a bulk string of at most 27 bytes, and return its end."""
+    cdef char[24] digits
+    at = write_digits(write_text(at, b"$"), write_digits(digits, number) - digits)
+    return write_text(write_digits(write_text(at, b"\r\n"), number), b"\r\n")
