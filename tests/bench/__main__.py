@@ -42,6 +42,7 @@ TABLES: Final = {
     "logged": "writes:logged: the cost of an AOF with everysec for SET",
     "replicated": "writes:replicated: the cost of a replica for SET, and full sync",
     "durable": "writes:durable: the cost of durability quorum for SET",
+    "safe-writes": "CPU of SET with quorum on three shards, beside Redis 8.8 with and without WAIT",
     "snapshots": "saving, loading, and client latency during BGSAVE",
     "large-data": "BGSAVE, full syncs and a restart with a gigabyte, under writes, beside Redis 8.8",
     "restarts": "a rolling restart and check --data in the production configuration with a gigabyte, under writes",

@@ -25,7 +25,7 @@ REQUESTS: Final = 3000
 _OPTIONS: Final = {"cluster_enabled": "yes", "cluster_node_timeout": 2000, "save": "", "repl_diskless_sync_delay": 0}
 
 
-def _start(stack: ExitStack, kind: type[Server], size: int, options: dict[str, str]) -> list[Server]:
+def start_on_three_hosts(stack: ExitStack, kind: type[Server], size: int, options: dict[str, str]) -> list[Server]:
     servers = []
     for number in range(size):
         host = f"127.0.0.{1 + number % 3}"
@@ -42,7 +42,7 @@ def _start(stack: ExitStack, kind: type[Server], size: int, options: dict[str, s
 
 def _measure(plan: Plan, kind: type[Server], size: int, **options: str) -> dict[tuple[str, str], float]:
     with ExitStack() as stack:
-        servers, seconds = _start(stack, kind, size, options), plan.size(10, 2)
+        servers, seconds = start_on_three_hosts(stack, kind, size, options), plan.size(10, 2)
         time.sleep(SETTLE_SECONDS)
         before = cpu_seconds(*servers)
         time.sleep(seconds)
@@ -65,7 +65,9 @@ def _measure(plan: Plan, kind: type[Server], size: int, **options: str) -> dict[
 def _latencies(plan: Plan) -> Iterator[Figure]:
     """What the bus and the periodic jobs cost a client of three nodes that pauses for a millisecond each time."""
     with ExitStack() as stack:
-        servers = _start(stack, Node, 3, {"durability": "quorum", "appendonly": "yes", "maxmemory": "1gb"})
+        servers = start_on_three_hosts(
+            stack, Node, 3, {"durability": "quorum", "appendonly": "yes", "maxmemory": "1gb"}
+        )
         clients = [stack.enter_context(server.client()) for server in servers]
         primary = next(client for client in clients if client.must("ROLE")[0] == b"master")
         times: dict[tuple[str, ...], list[float]] = {words: [] for words in MOST_P99_MS}
