@@ -110,23 +110,22 @@ def test_an_alarm_is_punctual_and_takes_slowed_jobs_along() -> None:
     assert calls == pytest.approx([0.3, 1.1])
 
 
-def test_a_busy_task_calls_the_jobs_in_slices_until_they_are_overdue() -> None:
-    calls: list[float] = []
+def test_a_busy_task_calls_the_alarms_first_and_serves_its_clients_between_the_jobs() -> None:
+    calls: list[str] = []
     clock = MockClock(autojump_threshold=0)
-
-    def job() -> None:
-        calls.append(trio.current_time())
-        clock.jump(0.001)
+    alarm = Alarm(lambda: calls.append("alarm"))
 
     async def main() -> None:
         async with trio.open_nursery() as nursery:
-            for _ in range(5):
-                nursery.start_soon(repeat, 1, job)
+            for _ in range(3):
+                nursery.start_soon(repeat, 1, lambda: calls.append("job"))
+            nursery.start_soon(alarm.run)
             await trio.sleep(0.5)
-            for seconds, count in ((0.5, 1), (0.001, 1), (0.003, 2), (0.05, 5), (0.1, 5)):
-                clock.jump(seconds)
-                call_due_jobs(in_slices=True)
-                assert len(calls) == count
+            calls.clear()
+            alarm.set(0.5)
+            clock.jump(0.5)
+            call_due_jobs(lambda: calls.append("round"))
             nursery.cancel_scope.cancel()
 
     trio.run(main, clock=clock)
+    assert calls == ["alarm", *["job", "round"] * 3]

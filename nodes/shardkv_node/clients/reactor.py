@@ -180,7 +180,7 @@ class Reactor:
                     self.tick()
                 if busy or stats.commands != commands:
                     commands, active_until = stats.commands, stopwatch() + WAIT_MOST
-                if not (self._waits_itself(active_until) and self._stands_in_for_trio(active_until)):
+                if not (self._waits_itself(active_until) and self._stands_in_for_trio(active_until, busy=busy)):
                     break
             if (seconds := self._last_round_seconds()) > 2 * ROUNDS_SECONDS:
                 await self._let_others_catch_up(seconds / 4)
@@ -206,7 +206,7 @@ class Reactor:
             if stopwatch() >= until:
                 return
 
-    def _stands_in_for_trio(self, active_until: float) -> bool:
+    def _stands_in_for_trio(self, active_until: float, *, busy: bool) -> bool:
         """If readers and periodic jobs are all that trio would call next, call them, which saves a pass through it."""
         others, rounds = self._others, self.rounds
         if others is None or rounds is None or not others.watched or not self._wait or self._postponed:
@@ -214,8 +214,9 @@ class Reactor:
         has_io = rounds.tasks_have_io
         if others.runnable or (has_io and (not call_ready_readers() or others.have_io())):
             return False
-        has_worked = call_due_jobs(in_slices=stopwatch() < active_until) or has_io
-        if not has_worked or self._postponed or rounds.round_seconds > 2 * ROUNDS_SECONDS:
+        has_worked = call_due_jobs(rounds.serve_waiting if stopwatch() < active_until else tuple) or has_io
+        may_go_on = has_worked or (busy and not others.have_io())
+        if not may_go_on or self._postponed or rounds.round_seconds > 2 * ROUNDS_SECONDS:
             return False
         return bool(self._wait) and not others.runnable and others.seconds_to_deadline() > 0
 

@@ -17,7 +17,7 @@ from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from cpython.object cimport PyObject
 from cpython.ref cimport Py_INCREF
 from libc.errno cimport EAGAIN, EINTR, errno
-from libc.string cimport memcpy
+from libc.string cimport memcpy, strlen
 from posix.time cimport CLOCK_BOOTTIME, CLOCK_REALTIME
 
 from xxhash import xxh3_64
@@ -74,6 +74,9 @@ cdef enum:
     PUSHED_MOST = 32 * 1024  #: The most bytes of a session's output that are joined and sent here.
 
 assert ROUND == ROUND_MAX
+
+cdef double JOBS_SECONDS = 0.0001  #: ``serve_waiting`` looks for requests when periodic jobs have taken this long.
+cdef double SLOW_ROUND_SECONDS = 0.001  #: After such a round it does not, or slow requests would hold up the jobs.
 
 cdef BoolField ON_FAST_PATH = bool_field(Session, b"on_fast_path", b"bool")
 cdef DequeField WAITING = deque_field(Session, b"waiting", b"deque[list[bytes]]")
@@ -149,6 +152,7 @@ cdef class Rounds(ClientTable):
     cdef int tasks_fd
     cdef readonly bint tasks_have_io
     cdef double tasks_due
+    cdef double served_at  #: When the clients last had their turn.
     cdef long long received  #: The bytes received since ``serve`` was called.
 
     def __cinit__(self):
@@ -227,6 +231,28 @@ cdef class Rounds(ClientTable):
                     return True
         finally:
             self.flush_stats()
+            self.served_at = clock_seconds(CLOCK_BOOTTIME)
+
+    def serve_waiting(self):
+        """Run one round between two periodic jobs, if a request is waiting and no other task is."""
+        if clock_seconds(CLOCK_BOOTTIME) - self.served_at < JOBS_SECONDS or self.round_seconds > SLOW_ROUND_SECONDS:
+            return
+        if self.runnable or self.postponed or not self.wait:
+            return
+        cdef epoll_event[ROUND] events
+        cdef int ready = epoll_wait(self.epoll, events, ROUND, 0)
+        cdef double began = clock_seconds(CLOCK_BOOTTIME)
+        self.served_at = began
+        if ready <= 0:
+            return
+        self.reactor._serving = True
+        try:
+            self.run_round(events, ready)
+        finally:
+            self.reactor._serving = False
+            self.flush_stats()
+        self.served_at = clock_seconds(CLOCK_BOOTTIME)
+        self.round_seconds = self.served_at - began
 
     cdef inline double spare_seconds(self, double now) except? -1:
         """Return the seconds until another task has something to do."""

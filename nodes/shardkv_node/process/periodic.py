@@ -4,7 +4,7 @@ They usually have nothing to do. Waking a separate task for each would cost seve
 themselves, and would be most of an idle node's CPU time. For the same reason, jobs run a little early if an alarm or a
 message has woken the node anyway. That does not change how often they run.
 
-A node that serves clients does the opposite. It calls a few jobs at a time, so that no request waits for all of them.
+A busy node serves its waiting clients between two jobs, so that no request waits for all of them.
 """
 
 from __future__ import annotations
@@ -25,9 +25,6 @@ from .tasks import start_task
 _TOLERANCE: Final = 0.0005
 #: The most seconds by which a job runs early to save a wake-up.
 _EARLY: Final = 0.05
-#: While clients are active, jobs run for this many seconds, and the next ones follow after this pause.
-_SLICE: Final = 0.0001
-_PAUSE: Final = 0.004
 
 
 @dataclass(slots=True)
@@ -138,15 +135,13 @@ class _Scheduler:
             self._sleep = None
             self.call_due()
 
-    def call_due(self, *, in_slices: bool = False) -> bool:
+    def call_due(self, between: Callable[[], object] = tuple) -> bool:
         now = trio.current_time()
         if self._next_due() > now + _TOLERANCE:
             return False
         self._call(self._alarms, now, now)
-        if in_slices:
-            self._call_slice(now)
-        else:  # Slowed jobs run along with any alarm.
-            self._call_jobs(now, max(self.shortest - 4 * _TOLERANCE, self._early))
+        # Slowed jobs run along with any alarm.
+        self._call_jobs(now, max(self.shortest - 4 * _TOLERANCE, self._early), between)
         self.set_deadline()
         return True
 
@@ -154,33 +149,21 @@ class _Scheduler:
         if self._call_jobs(trio.current_time(), self._early):
             self.set_deadline()
 
-    def _call_slice(self, now: float) -> None:
-        """Jobs may be put off for as long as they may otherwise run early."""
-        if self._jobs_due <= now + _TOLERANCE:
-            is_overdue = self._first_job_due() + self._early < now + _PAUSE
-            self._call(self._jobs, now, now + _TOLERANCE, inf if is_overdue else now + _SLICE)
-            due = self._first_job_due()
-            self._jobs_due = due if due > now + _TOLERANCE else now + _PAUSE
-
-    def _call_jobs(self, now: float, early: float) -> bool:
+    def _call_jobs(self, now: float, early: float, between: Callable[[], object] = tuple) -> bool:
         """Call the jobs that are due within ``early`` seconds, and return whether there were any."""
         if self._jobs_due > now + early:
             return False
-        self._call(self._jobs, now, now + early)
-        self._jobs_due = self._first_job_due()
+        self._call(self._jobs, now, now + early, between)
+        self._jobs_due = min([job.due for job in self._jobs.values()], default=inf)
         return True
 
-    def _first_job_due(self) -> float:
-        return min([job.due for job in self._jobs.values()], default=inf)
-
-    def _call(self, jobs: dict[Task, Job], now: float, horizon: float, until: float = inf) -> None:
+    def _call(self, jobs: dict[Task, Job], now: float, horizon: float, between: Callable[[], object] = tuple) -> None:
         for task, job in list(jobs.items()):
-            if job.due <= horizon and task in jobs:  # a job may cancel tasks
+            if job.due <= horizon and task in jobs:  # a job or a request may cancel tasks
                 job.schedule(max(now, job.due), self.shortest)
                 if job.finishes() and jobs.pop(task, None) is not None:
                     trio.lowlevel.reschedule(task)
-                if until < inf and trio.current_time() >= until:
-                    return
+                between()
 
 
 _scheduler: Final = RunVar[_Scheduler | None]("periodic")
@@ -213,10 +196,10 @@ def still_idle() -> bool:
     return bool(scheduler.shortest)
 
 
-def call_due_jobs(*, in_slices: bool = False) -> bool:
+def call_due_jobs(between: Callable[[], object] = tuple) -> bool:
     """Call the jobs and alarms that are due from the current task, which is awake anyway. Returns whether any were.
-    With ``in_slices``, most jobs are left for later calls."""
-    return _current().call_due(in_slices=in_slices)
+    ``between`` is called after each job. Alarms come first, and do not wait for it."""
+    return _current().call_due(between)
 
 
 def call_jobs_early() -> None:

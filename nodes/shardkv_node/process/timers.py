@@ -37,7 +37,7 @@ async def expire_keys(engine: Engine, reactor: Reactor) -> None:
         return more
 
     def needs_another_pace() -> bool:
-        return step() or engine.config.hz != hz
+        return (engine.keys.expiring.has_work and step()) or engine.config.hz != hz
 
     while True:
         hz: int = engine.config.hz
