@@ -15,7 +15,7 @@ from shardkv_cli.admin import main
 from shardkv_cli.cluster import change_options, definitions, fix, forming, members, recover
 from shardkv_cli.cluster.backup import heads_of
 from shardkv_cli.cluster.change_options import if_unfinished
-from shardkv_cli.cluster.check import document, examine, single_copies, summary
+from shardkv_cli.cluster.check import document, examine, foreign_replicas, single_copies, summary
 from shardkv_cli.cluster.copies import why_irreplaceable
 from shardkv_cli.cluster.lost_slots import assign, lost_primaries
 from shardkv_cli.cluster.migration.by_key import migrate_keys
@@ -326,8 +326,8 @@ def test_only_the_type_of_an_error_decides_whether_a_repetition_is_advised(kind)
 
 def test_check_warns_of_a_replica_outside_the_cluster() -> None:
     def warned_of(*followers):
-        findings = examine(agreed(but(SHARD, "a1", followers=followers)))
-        return [(finding.nodes, finding.serious) for finding in findings if finding.kind == "foreign-replica"]
+        findings = foreign_replicas(but(SHARD, "a1", followers=followers))
+        return [(finding.nodes, finding.serious) for finding in findings]
 
     members = [node.address for node in SHARD.nodes if node.line.primary]
     assert warned_of(*members) == []
