@@ -29,12 +29,13 @@ class NodesFile:
         self._later = later
         self._on_written = on_written
         self._asked = self._due = self.written = 0
+        self._view = host.disk
         self._busy = False
 
     def write(self, view: ClusterView, *, urgent: bool) -> int:
         """See ``Records``. A change that is not urgent is often written later, so a crash may lose it."""
         self._asked += 1
-        self._host.unwritten = view
+        self._view = self._host.unwritten = view
         if urgent or self._rng.random() < 0.5:
             self.write_now()
         else:
@@ -43,9 +44,9 @@ class NodesFile:
 
     def write_now(self) -> None:
         """See ``Records``. One write runs at a time."""
-        host, view, number = self._host, self._host.unwritten, self._asked
+        host, view, number = self._host, self._view, self._asked
         self._due = number
-        if self._busy or view is None:
+        if self._busy or self.written == number:
             return
         if not (host.disk_seconds or host.disk_is_full):
             self._store(view, number)
