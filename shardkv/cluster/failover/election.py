@@ -138,12 +138,13 @@ def _is_fresh(core: Core, primary: Node) -> bool:
     limit = core.settings.staleness_limit
     if core.replica_staleness.whole and stale <= limit:
         return True
-    what = f"lacks the last {stale:.1f} s" if core.replica_staleness.whole else "is not a complete copy"
-    _complain(
-        core,
-        f"my data {what} of my primary {primary.id}, more than the {limit:.1f} s "
-        "that cluster-replica-validity-factor allows. CLUSTER FAILOVER FORCE takes over regardless.",
-    )
+    what = f"is not a complete copy of my primary {primary.id}"
+    if core.replica_staleness.whole:
+        what = (
+            f"lacks the last {stale:.1f} s of my primary {primary.id}, more than the {limit:.1f} s "
+            "that cluster-replica-validity-factor allows"
+        )
+    _complain(core, f"my data {what}. CLUSTER FAILOVER FORCE takes over regardless.")
     return False
 
 
