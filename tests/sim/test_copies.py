@@ -11,6 +11,7 @@ from shardkv.cluster import machine, message_handling
 from shardkv.cluster.admin import administration
 from shardkv.cluster.failover import comparison
 from shardkv.cluster.failover.position import Position
+from shardkv.cluster.membership import rollbacks
 from shardkv.cluster.orders import (
     AddSlots,
     BumpEpoch,
@@ -25,6 +26,7 @@ from shardkv.cluster.orders import (
 )
 from shardkv.cluster.phases import Phase
 from shardkv.cluster.topology import leaders
+from shardkv.cluster.voters.records import NO_LIST
 from shardkv.resp.replies import OK
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.migrating_world import MigratingWorld
@@ -213,6 +215,20 @@ def a_primary_meets_the_replica_that_it_has_forgotten(seed):
     assert value in world.final(0)
 
 
+def a_primary_without_a_vote_has_its_disk_from_when_it_was_alone(seed):
+    world = World(seed, nodes=4, replicas=3)
+    assert world.order("n1", SetVoters(tuple(sorted(map(world.id, ("n1", "n2", "n3")))))) == OK
+    value = world.acknowledge_a_write()
+    me = world.view("n0").me
+    alone = world.installed["n0"][0].amend(me.id, slots=me.slots, config_epoch=me.config_epoch)
+    world.roll_back("n0", (alone.in_epoch(me.config_epoch), []))
+    world.wait(4 * NODE_TIMEOUT)
+    assert world.view("n0").is_given_up
+    world.meet("n0", "n1")
+    world.await_service()
+    assert value in world.final(0)
+
+
 def a_primary_has_its_disk_from_before_it_had_slots(seed):
     world = World(seed, quorum=False)
     disk, log = world.snapshot("n0")
@@ -269,6 +285,7 @@ RULES = {
     a_leader_has_its_disk_from_when_it_was_a_replica: (message_handling, "check_for_rollback", None),
     a_leader_has_its_disk_from_another_shard: (message_handling, "check_for_rollback", None),
     a_primary_has_its_disk_from_before_it_had_slots: (message_handling, "check_for_rollback", None),
+    a_primary_without_a_vote_has_its_disk_from_when_it_was_alone: (rollbacks, "_has_forgotten_voters", False),
     a_primary_has_its_disk_from_before_it_had_replicas: (comparison, "_finds_forgotten_replicas", False),
     a_primary_meets_the_replica_that_it_has_forgotten: (comparison, "_finds_forgotten_replicas", False),
     given_up_nodes_return_and_are_introduced: (message_handling, "keep_out", False),
@@ -392,3 +409,26 @@ def test_a_replica_takes_no_snapshot_from_a_primary_that_has_forgotten_its_elect
     world.roll_back("n1", earlier)
     world.until(lambda: world.machine("n2").has_rolled_back_primary, NODE_TIMEOUT, "n2 notices", every=0.01)
     assert not world._begin_full_sync(world.hosts["n2"], state)
+
+
+def test_a_primary_gives_no_full_sync_while_it_knows_its_first_replica_only_from_gossip(seed):
+    world = World(seed, replicas=0, quorum=False)
+    core, me = world.machine("n0")._core, world.view("n0").me
+    core.set_view(core.view.follow(world.id("n1"), me.id).amend(world.id("n1"), shard_id=me.shard_id))
+    core.peers[world.id("n1")].arrivals.last = 0.0
+    comparison.compare(core)
+    assert core.view.shard_mates
+    assert world.machine("n0").is_alone
+    world.order("n1", Replicate(me.id, empty=True))
+    world.until(lambda: not world.machine("n0").is_alone, NODE_TIMEOUT, "it has heard the replica")
+
+
+def test_a_primary_that_has_lost_only_its_list_of_voters_is_heard_as_soon_as_it_has_it_again(seed):
+    world = World(seed)
+    value = world.acknowledge_a_write()
+    disk, log = world.snapshot("n0")
+    world.roll_back("n0", (disk.but(voter_list=NO_LIST), log))
+    world.wait(NODE_TIMEOUT / 2)
+    assert not world.machine("n1").has_rolled_back_primary
+    world.await_service()
+    assert value in world.final(0)

@@ -271,6 +271,14 @@ def test_two_sides_with_keys_in_the_same_slots_are_not_introduced():
     assert ("The cluster is split" in text, "MEET" in text) == (True, False)
 
 
+def test_a_lone_primary_is_neither_introduced_to_replicas_with_keys_nor_rid_of_them():
+    seen = agreed(SHARD)
+    seen = but(seen, "a1", view=(seen.nodes[0].own,))
+    assert "CLUSTER MEET" in said(seen)
+    text = said(but(seen, "b1", keys=1, linked=False))
+    assert ("knows no other node" in text, "MEET" in text, "remove-node" in text) == (True, False, False)
+
+
 def test_a_full_disk_is_named_before_the_recovery_that_it_would_stop():
     lines = said(without(but(SHARD, "a1", nodes_conf_error="No space left"), "b1 c1")).splitlines()
     assert lines[1] == "Cause: the host a (1 node) cannot write to disk: No space left."

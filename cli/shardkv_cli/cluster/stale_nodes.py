@@ -6,11 +6,17 @@ What such a node says about the cluster is out of date too. So ``check`` gives n
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Final
 
 from ..shell_commands import admin_command, takeover_command
 from .copies import best_first
 from .findings import Advice, Finding
 from .survey import NodeReport, Survey
+
+_FOR_LONE_PRIMARY: Final = Advice(
+    "Do not let them meet, because each side may have writes that the other lacks. If the primary has started from an "
+    "older copy of its disk, stop it, and check again. If you have removed the replicas on purpose, stop those."
+)
 
 
 def stale_nodes(seen: Survey) -> Iterator[tuple[Finding, Advice]]:
@@ -24,6 +30,9 @@ def stale_nodes(seen: Survey) -> Iterator[tuple[Finding, Advice]]:
         if any(each.has_rolled_back_primary for each in followers):
             text = f"{node.address} has forgotten that it is a primary, because its disk is an older one"
             yield Finding("rolled-back", text, (str(node.address),)), _for_rolled_back(best_first(followers)[0])
+        elif node.view == (node.own,) and node.line.slots and any(each.keys for each in followers):
+            text = f"{node.address} knows no other node, although it has replicas with keys"
+            yield Finding("lone-primary", text, (str(node.address),)), _FOR_LONE_PRIMARY
     for node in running:
         place = (str(node.address),)
         if node.refuses_full_sync and not node.has_rolled_back_primary:

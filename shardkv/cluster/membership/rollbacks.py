@@ -1,8 +1,9 @@
 """Recognizes a leader that has started from an older copy of its disk, and so has forgotten that it leads.
 
-Such a node answers pings, but as a replica, as a node of another shard, or under an earlier config epoch. If the other
-nodes believed it, its shard would lose its slots, or its replicas would follow it and lose their data. So they ignore
-it. It then fails like a silent primary, and they listen to it again once a replica has taken over.
+Such a node answers pings, but as a replica, as a node of another shard, under an earlier config epoch, or without the
+list of voters that it had. If the other nodes believed it, its shard would lose its slots, or its replicas would follow
+it and lose their data. So they ignore it. It then fails like a silent primary, and they listen to it again once a
+replica has taken over.
 
 A node that has missed the news may take a leader for rolled back after it has left an emptied shard. That ends when the
 node hears from the new owners of the slots.
@@ -16,6 +17,7 @@ from ..bus.messages import LEADERS_VERSION, Header
 from ..peers import Peer
 from ..topology.nodes import MASTER, Node, unpack_bitmap
 from ..topology.view import ClusterView
+from ..voters.records import NO_LIST
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -26,7 +28,11 @@ def check_for_rollback(core: Core, peer: Peer, header: Header) -> None:
     view, node, last = core.view, core.view.nodes[peer.id], peer.arrivals.applied_header
     # A process forgets nothing while it runs, so one that has led has also stopped on purpose.
     has_led = last is not None and last.process == header.process and _is_of_primary(last, node)
-    is_rolled_back = not has_led and _can_be_replaced(view, node) and _has_forgotten(view, node, header)
+    is_rolled_back = (
+        not has_led
+        and _can_be_replaced(view, node)
+        and (_has_forgotten(view, node, header) or _has_forgotten_voters(last, header))
+    )
     if is_rolled_back and not peer.is_rolled_back:
         core.log(
             "notice", f"Ignoring {peer.id}, which does not know that it leads its shard. Is its disk an older one?"
@@ -53,3 +59,9 @@ def _has_forgotten(view: ClusterView, leader: Node, header: Header) -> bool:
         return False
     lacks_slots = not claimed and header.config_epoch == leader.config_epoch and slots & ~view.uncertain
     return bool(lacks_slots) or not _is_of_primary(header, leader)
+
+
+def _has_forgotten_voters(last: Header | None, header: Header) -> bool:
+    """Whether the sender has never had a list of voters, although its last header had one. If its disk is from when it
+    was alone, it is its own majority, and gives itself a term that would outrank its replicas' data."""
+    return header.voters == NO_LIST and last is not None and last.voters not in (None, NO_LIST)
