@@ -432,3 +432,18 @@ def test_a_primary_that_has_lost_only_its_list_of_voters_is_heard_as_soon_as_it_
     assert not world.machine("n1").has_rolled_back_primary
     world.await_service()
     assert value in world.final(0)
+
+
+def test_a_replica_with_the_data_of_another_shard_can_be_forced_to_take_over_only_after_its_full_sync(seed):
+    world = World(seed, nodes=4, shards=2, replicas=1, quorum=False, allow_replica_migration=False)
+    value = world.acknowledge_a_write()
+    world.partition(["n3"], ["n0"])
+    world.order("n3", Replicate(world.id("n0"), empty=True))
+    world.order("n3", Failover(force=True))
+    world.wait(1)
+    assert world.view("n3").me.is_replica
+    world.heal()
+    world.wait(3 * NODE_TIMEOUT)
+    world.order("n3", Failover(force=True))
+    world.until(lambda: world.serving(0) == ["n3"], 10, "n3 serves")
+    assert value in world.values("n3", 0)

@@ -119,6 +119,9 @@ def _needs_failover(core: Core, me: Node, primary: Node) -> bool:
     if core.data.is_discarded:
         _complain(core, "a full sync has discarded my data, and has not ended.")
         return False
+    if core.data.slot_state is not None and core.data.slot_state.shard != me.shard_id:
+        _complain(core, "my data are still those of another shard. CLUSTER FAILOVER TAKEOVER takes over regardless.")
+        return False
     if may_stand(core):
         return True
     _complain(core, "my copy is not in the in-sync set. CLUSTER FAILOVER TAKEOVER takes over, but can lose writes.")

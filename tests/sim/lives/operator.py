@@ -12,6 +12,7 @@ from shardkv.cluster.orders import (
     SetSlotStable,
     SetVoters,
 )
+from shardkv.cluster.phases import Phase
 from shardkv.cluster.topology.nodes import HANDSHAKE
 from shardkv.resp.replies import OK
 from tests.sim.lives.world import MOST_NODES
@@ -172,7 +173,7 @@ class Operator:
         world, views = self.world, [self.world.view(name) for name in self._reachable()]
         if len(views) < len(self.places) or self.moves or any(view.offers or view.taken for view in views):
             return
-        owners = [name for name in self.places if world.view(name).me.slots and not world.machine(name).standing.reason]
+        owners = [name for name in self.places if world.machine(name).standing.phase is Phase.SERVING]
         for key in world.keys:
             if owners and not any(view.me.slots >> key & 1 for view in views):
                 world.note(f"fix assigns slot {key} to {owners[0]}")
