@@ -181,7 +181,10 @@ def _for_transaction(seen: Survey, node: NodeReport) -> Advice:
         return _for_outage(seen, node)
     first = seen.nodes[0]  # any node passes the command on
     place = Address(first.address.host, first.endpoint_port or first.address.port)
-    return Advice("If a script holds the keys, end it", redis_cli_command(place, "SCRIPT", "KILL"))
+    return Advice(
+        "If a script holds the keys, end it. Its writes so far stay, and the rest of its MULTI is not run",
+        redis_cli_command(place, "SCRIPT", "KILL"),
+    )
 
 
 def _for_refusal(seen: Survey, node: NodeReport) -> Advice:
@@ -222,7 +225,7 @@ REMEDIES: Final[dict[str, Callable[[Survey, NodeReport], Advice]]] = {
     "not-ready": _for_refusal,
     "durability": _for_refusal,
     "refuses-writes": _for_refusal,
-    "copying": lambda seen, node: _wait(seen, "The replicas catch up by themselves."),
+    "copying": lambda seen, node: _wait(seen, "The replicas catch up by themselves if they can reach their primaries."),
     "data": lambda seen, node: Advice("Give the replica a full sync", admin_command("resync", node.address)),
     "not-compared": lambda seen, node: Advice(
         "Upgrade nodes before 0.6.0, and compare again as a user who may run SYNC",
