@@ -30,6 +30,7 @@ from shardkv.state.versions import REDIS_VERSION, SHARDKV_VERSION
 
 from .clients.listeners import Listeners, ListenFault, UnixListener
 from .clients.reactor import Reactor
+from .clients.script_debugging import end_debuggers
 from .clients.tls import TlsFault
 from .cluster.migration.by_key import MigrateSender
 from .cluster.nodes_file import NodesFileFault
@@ -486,6 +487,10 @@ class Node:
     def _exit_inside_script(self) -> None:
         """Finish a shutdown without returning to the running script. If the script ended, even with an error, the AOF
         and the replicas would get the writes that it has made so far."""
+        with self._faults.contained("Ending the tasks"):
+            end_debuggers()
+            if self.cluster is not None:
+                self.cluster.send_published()
         with self._faults.contained("Shutting down"):
             self._clean_up()
         exit_process(0)

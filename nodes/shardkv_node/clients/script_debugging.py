@@ -30,6 +30,9 @@ RECEIVE: Final = 65536
 #: Sending is abandoned when the client reads nothing for this long.
 SEND_PATIENCE_MS: Final = 5000
 
+#: The pids of the children that have not been reaped.
+_children: Final[set[int]] = set()
+
 
 class Line:
     """Blocking access to a client's connection: a ``Conversation``."""
@@ -82,8 +85,15 @@ def debug_in_a_fork(line: Line, work: Callable[[Conversation], bytes], log: Call
     if pid == 0:
         _be_child(line, work, write_end, log)
     close(write_end)
+    _children.add(pid)
     log("notice", f"Redis forked for debugging eval: {pid}")
     start_task(None, "Waiting for a debugger", _wait_for_child, pid, read_end, afterwards=partial(_reap, pid, read_end))
+
+
+def end_debuggers() -> None:
+    """Kill the children of a node that exits without cancelling its tasks."""
+    for pid in _children:
+        send_signal(pid, signal.SIGKILL)
 
 
 def _be_child(
@@ -111,6 +121,7 @@ async def _wait_for_child(pid: int, read_end: int) -> None:
 
 def _reap(pid: int, read_end: int) -> None:
     """Reap the child. If it still runs it is killed, so this does not wait."""
+    _children.discard(pid)
     send_signal(pid, signal.SIGKILL)
     close(read_end)
     exit_code(pid)

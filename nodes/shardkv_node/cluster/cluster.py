@@ -360,7 +360,8 @@ class ClusterNode:
 
     def close(self) -> None:
         """Write nodes.conf a last time and release the lock."""
-        self._file.write(self.machine.view, urgent=True)
+        self._file.write(self.machine.view, urgent=False)
+        self._file.settle()  # The file's thread still runs if the node stops during a script.
         self._lock.release()
 
     # ---- effects

@@ -216,3 +216,15 @@ def test_a_burst_of_messages_reaches_other_nodes_although_its_node_stops_at_once
         subscriber.must("SUBSCRIBE", "news")
         publisher.send_bytes(b"PUBLISH news text\r\n" * 20 + b"SHUTDOWN NOSAVE\r\n")
         assert [subscriber.read() for _ in range(20)] == [[b"message", b"news", b"text"]] * 20
+
+
+def test_a_shutdown_during_a_script_sends_the_waiting_messages_and_finishes_nodes_conf(pair: list[Node]) -> None:
+    configure(pair[0], lua_time_limit=50)
+    with pair[0].client() as publisher, pair[0].client() as operator, pair[1].client() as subscriber:
+        subscriber.must("SUBSCRIBE", "news")
+        publisher.send_bytes(b"PUBLISH news text\r\n" * 20 + b'EVAL "while true do end" 0\r\n')
+        wait_for(lambda: isinstance(operator("PING"), Refusal), what="BUSY")
+        operator.send("SHUTDOWN", "NOSAVE")
+        assert [subscriber.read() for _ in range(20)] == [[b"message", b"news", b"text"]] * 20
+    assert pair[0].process.wait(30) == 0
+    assert not list(pair[0].folder.glob("nodes.conf.tmp*"))

@@ -89,6 +89,18 @@ def test_a_shutdown_keeps_no_write_of_the_script_that_it_ends(in_transaction) ->
             assert client("GET", "balance") == b"100"
 
 
+def test_a_shutdown_during_a_script_ends_a_forked_debugger() -> None:
+    with Node(lua_time_limit=50) as node, node.client() as runner, node.client() as other, node.client() as debugged:
+        debugged.must("SCRIPT", "DEBUG", "YES")
+        debugged.must("EVAL", "local a = 1\nreturn a", 0)
+        runner.send("EVAL", LOOP, 0)
+        wait_for(lambda: busy(other), what="BUSY")
+        other.send("SHUTDOWN", "NOSAVE")
+        assert node.process.wait(30) == 0
+        with pytest.raises(ConnectionError):
+            debugged("step")
+
+
 @pytest.mark.parametrize("kind", [Node, Redis])
 def test_a_shutdown_that_could_save_half_of_a_script_is_refused(kind) -> None:
     with kind(lua_time_limit=50) as node, node.client() as runner, node.client() as other:
