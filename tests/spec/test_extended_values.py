@@ -46,6 +46,7 @@ def test_xadd_idmp_ids_expire_even_in_an_idle_stream(kv: EngineClient) -> None:
     assert kv(*add) != first
     before = kv("MEMORY", "USAGE", "s")
     kv.wait(100_000)
+    assert kv.engine.keys.expiring.has_work
     kv.engine.keys.expiring.step(kv.now, 1.0)
     assert kv("MEMORY", "USAGE", "s") < before
     kv.engine.time.begin(kv.now, applying_stream=True)

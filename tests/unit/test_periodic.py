@@ -129,3 +129,19 @@ def test_a_busy_task_calls_the_alarms_first_and_serves_its_clients_between_the_j
 
     trio.run(main, clock=clock)
     assert calls == ["alarm", *["job", "round"] * 3]
+
+
+def test_a_job_is_not_called_if_a_request_has_just_cancelled_it() -> None:
+    calls: list[str] = []
+    clock = MockClock(autojump_threshold=0)
+
+    async def main() -> None:
+        async with trio.open_nursery() as nursery:
+            for _ in range(2):
+                nursery.start_soon(repeat, 1, lambda: calls.append("job"))
+            await trio.sleep(0.5)
+            clock.jump(0.5)
+            call_due_jobs(nursery.cancel_scope.cancel)
+
+    trio.run(main, clock=clock)
+    assert calls == ["job"]

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 import pytest
 
-from tests.support.processes import Node, OptionValue
+from tests.support.processes import Node, OptionValue, wait_for
 
 pytestmark = [pytest.mark.wire, pytest.mark.unforked]
 
@@ -21,6 +21,13 @@ def test_a_client_that_was_blocked_is_not_idle_afterwards(start_node: Callable[.
         answered = time.monotonic()
         idle = int(other.raw("CLIENT", "LIST", "ID", number).split(b" idle=")[1].split()[0])
         assert idle <= time.monotonic() - answered + 1
+
+
+@pytest.mark.parametrize("write", ["SET key value PX 50", "HSETEX key PX 50 FIELDS 1 field value"])
+def test_the_only_key_or_field_with_a_ttl_expires_unread(start_node: Callable[..., Node], write: str) -> None:
+    with start_node().client() as client:
+        client.must(*write.split())
+        wait_for(lambda: client.must("DBSIZE") == 0, 30, "the key is deleted")
 
 
 @pytest.mark.parametrize("options", [{}, {"requirepass": "secret"}, {"cluster_enabled": "yes", "cluster_proxy": "yes"}])
