@@ -93,7 +93,7 @@ from .migration.offers import Offer, Stage
 from .migration.slot_claims import announce
 from .migration.slot_state import SlotState
 from .migration.strays import tend_strays
-from .migration.succession import receive_slot_state, tend_succession
+from .migration.succession import has_data_of_another_shard, receive_slot_state, tend_succession
 from .peers import Liveness
 from .phases import Standing
 from .quorum.durability import is_member, is_standby, receive_stored
@@ -282,6 +282,11 @@ class ClusterMachine:
     def why_keep_copy(self, source: SlotState | None) -> str:
         """Return why this node must not load a snapshot with this slot state, or an empty string (``copies.py``)."""
         return why_keep_copy(self._core, source)
+
+    @property
+    def has_data_of_another_shard(self) -> bool:
+        """Whether this replica's data are no copy of its primary's."""
+        return has_data_of_another_shard(self._core)
 
     @property
     def has_rolled_back_primary(self) -> bool:

@@ -263,11 +263,11 @@ def test_no_backup_is_made_without_a_silent_owner():
 # Other advice
 
 
-def test_two_sides_with_keys_in_the_same_slots_are_not_introduced():
-    seen = agreed(cluster("a1", "b1"))
-    alone = agreed(cluster("b1")).nodes[0].view
-    assert "CLUSTER MEET" in said(but(seen, "b1", view=alone, keys=1))
-    text = said(but(but(seen, "b1", view=alone, keys=1), "a1", keys=1))
+@pytest.mark.parametrize(("lone_keys", "other_keys"), [(1, 1), (1, 0), (0, 1)])
+def test_two_owners_of_the_same_slots_are_not_introduced_if_one_has_keys(lone_keys, other_keys):
+    seen = but(agreed(cluster("a1", "b1")), "b1", view=agreed(cluster("b1")).nodes[0].view)
+    assert "CLUSTER MEET" in said(seen)
+    text = said(but(but(seen, "b1", keys=lone_keys), "a1", keys=other_keys))
     assert ("The cluster is split" in text, "MEET" in text) == (True, False)
 
 

@@ -36,7 +36,7 @@ async def best_replica(seen: Survey, primary: NodeReport, access: Access) -> Nod
     """The reachable replica of a primary that can take over, with the most writes. Raises Failure if there is
     none."""
     if not (found := heirs_of(seen, primary)):
-        raise Unchanged(f"{primary.address} has no replica that can be reached")
+        raise Unchanged(f"{primary.address} has no replica that can be reached and has its data")
     return min(found, key=lambda node: failover_obstacle(seen, node, force=True) is not None)
 
 
@@ -137,6 +137,8 @@ def failover(
         successor = run(lambda: best_replica(seen, named, access)) if named.line.is_primary else named
         old = next((head for head in seen.nodes if head.line.id == successor.line.primary), None)
         line = f"{successor.address} takes the place of {old.address if old is not None else 'its primary'}"
+        if successor.has_data_of_another_shard and (force or takeover):
+            raise Unchanged(f"{successor.address} cannot take over: it still has the data of another shard")
         if not takeover:
             run(lambda: require_electable(seen, successor, access, force=force))
         if dry_run:

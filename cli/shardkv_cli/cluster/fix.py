@@ -146,7 +146,7 @@ def _lines_of(todo: Sequence[Repair], lost: Sequence[NodeReport]) -> list[str]:
     """The plan for the slots."""
     lines = [
         f"slots {show_ranges(node.line.slots)}: give up their keys, and spread them over the other primaries. "
-        f"{node.address} and its replicas are forgotten; do not start them again with their files"
+        f"{node.address} and its failed replicas are forgotten; do not start them again with their files"
         for node in lost
     ]
     for first, last in to_ranges(repair.slot for repair in todo if repair.how == "assign"):

@@ -14,20 +14,22 @@ from .members import remove_from_cluster
 from .migration.atomic import keys_by_slot
 from .migration.mover import Mover
 from .migration.plan import spread
-from .remedies import for_lost_node, has_lost_most_voters, heirs_of
+from .remedies import for_lost_node, has_lost_most_voters, heirs_of, lost_nodes
 from .signs_of_life import require_silent
 from .survey import NodeReport, Survey, read_view, survey
 from .view import show_ranges, to_ranges
 
 
 def lost_primaries(seen: Survey) -> list[NodeReport]:
-    """The primaries with slots of whose shard no node answers. Raises Failure if they cannot be given up."""
+    """The primaries with slots of whose shard no copy answers. Raises Failure if they cannot be given up."""
     lost = [node for node in seen.nodes if node.line.slots and node.failure is not None and not heirs_of(seen, node)]
     ids = {node.line.id for node in lost}
     require_silent(node for node in seen.nodes if ids & {node.line.id, node.line.primary})
+    without_copy = {node.line.id for node in seen.nodes if node.has_data_of_another_shard}
     for node in seen.nodes:
         for line in node.view or ():
-            if ids & {line.id, line.primary} and not {"fail", "fail?", "noaddr"}.intersection(line.flags):
+            may_have_copy = ids & {line.id, line.primary} and line.id not in without_copy
+            if may_have_copy and not {"fail", "fail?", "noaddr"}.intersection(line.flags):
                 raise Unchanged(
                     f"{node.address} does not count {line.address} as failed, so its slots are not given up. If it has "
                     "just failed, wait for one node timeout"
@@ -38,9 +40,10 @@ def lost_primaries(seen: Survey) -> list[NodeReport]:
 
 
 async def forget_shards(primaries: Sequence[NodeReport], seen: Survey, access: Access) -> Survey:
-    """Remove these primaries and their replicas, which leaves their slots unassigned. Returns the cluster after it."""
+    """Remove these primaries and their lost replicas, which leaves their slots unassigned. Returns the cluster after
+    it."""
     ids = {node.line.id for node in primaries}
-    for node in [*(node for node in seen.nodes if node.line.primary in ids), *primaries]:
+    for node in [*(node for node in lost_nodes(seen) if node.line.primary in ids), *primaries]:
         await remove_from_cluster(seen, node, access)
         seen = await survey(seen.asked, access)
     return seen

@@ -44,7 +44,7 @@ from .migration.plan import MoveError, drain
 from .placement import choose_shard
 from .plan import FEWEST_VOTERS, Member
 from .preflight import NETWORK_ADVICE, require_compatible
-from .remedies import for_lost_node, heirs_of
+from .remedies import for_lost_node, running_replicas
 from .reshard import lines_of
 from .single_endpoint import match_options
 from .survey import NodeReport, Survey, read_linked, read_options, read_view, survey
@@ -235,7 +235,7 @@ async def _how_to_give_slots(new: Address, member: Member, address: Address, acc
 
 def _how_to_keep(seen: Survey, primary: NodeReport) -> str:
     """The advice for a new replica that its shard is not meant to have."""
-    count = len(heirs_of(seen, primary)) + 1
+    count = len(running_replicas(seen, primary)) + 1
     if not 0 < seen.wanted_replicas < count:
         return ""
     return (
@@ -298,11 +298,10 @@ def reassign_replicas(seen: Survey, leaving: NodeReport) -> list[tuple[NodeRepor
     """Each running replica of a node that leaves, with the primary that it gets instead."""
     shards = [shard for shard in seen.live_shards() if shard[0].line.id != leaving.line.id]
     pairs = []
-    for node in seen.nodes:
-        if shards and node.line.primary == leaving.line.id and node.failure is None:
-            shard = choose_shard(node, shards)
-            shard.append(node)
-            pairs.append((node, shard[0]))
+    for node in running_replicas(seen, leaving) if shards else ():
+        shard = choose_shard(node, shards)
+        shard.append(node)
+        pairs.append((node, shard[0]))
     return pairs
 
 

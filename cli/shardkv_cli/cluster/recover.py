@@ -40,7 +40,7 @@ from .migration.mover import Mover
 from .migration.plan import slots_of
 from .plan import FEWEST_VOTERS
 from .recovery_plan import obstacles, plan_shards, require_named
-from .remedies import has_lost_most_voters, lost_nodes
+from .remedies import has_lost_most_voters, heirs_of, lost_nodes
 from .survey import Survey, survey
 from .voters import best_voters, change_voters
 
@@ -85,7 +85,7 @@ class Recovery:
             seen = await self.look()
         orphaned = [slot for node in lost_nodes(seen) for slot in slots_of(node)]
         for node in sorted(lost_nodes(seen), key=lambda node: node.line.is_primary):
-            if not node.line.slots:
+            if not (node.line.slots and heirs_of(seen, node)):  # A copy that has just returned keeps its data.
                 await move_replicas(reassign_replicas(seen, node), self._access)
             await forget_everywhere(seen, node.line.id, self._access)
         if orphaned:

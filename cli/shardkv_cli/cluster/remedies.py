@@ -39,9 +39,13 @@ def has_lost_most_voters(seen: Survey) -> bool:
 
 
 def heirs_of(seen: Survey, primary: NodeReport) -> list[NodeReport]:
-    """The replicas of a primary that answer, the best successor first."""
-    replicas = [node for node in seen.nodes if node.line.primary == primary.line.id and node.failure is None]
-    return best_first(replicas)
+    """The replicas of a primary that answer, the best successor first. The data of another shard are no copy."""
+    return best_first([node for node in running_replicas(seen, primary) if not node.has_data_of_another_shard])
+
+
+def running_replicas(seen: Survey, primary: NodeReport) -> list[NodeReport]:
+    """The replicas of a primary that answer."""
+    return [node for node in seen.nodes if node.line.primary == primary.line.id and node.failure is None]
 
 
 def host_name(node: NodeReport) -> str:
@@ -136,9 +140,9 @@ def _for_disagreement(seen: Survey, node: NodeReport) -> Advice:
 
 def _for_strangers(seen: Survey, node: NodeReport, unknown: NodeReport) -> Advice:
     """Once the nodes have met, each slot has one owner, and the keys that another one has in it are deleted."""
-    owners = [(each, set(slots_of(replace(each, line=each.own)))) for each in seen.nodes if each.own and each.keys]
+    owners = [(each, set(slots_of(replace(each, line=each.own)))) for each in seen.nodes if each.own]
     for (one, slots), (other, claimed) in combinations(owners, 2):
-        if not slots.isdisjoint(claimed):
+        if (one.keys or other.keys) and not slots.isdisjoint(claimed):
             return Advice(
                 f"The cluster is split: {one.address} and {other.address} serve the same slots, and each may have "
                 "writes that the other lacks. Do not let them meet. Stop the nodes of one side, and keep their "

@@ -101,6 +101,7 @@ class NodeReport:
     # Versions before 0.10.0 report none of the following.
     given_up: frozenset[str] = frozenset()  #: the ids that it keeps out of the cluster
     has_rolled_back_primary: bool = False
+    has_data_of_another_shard: bool = False  #: it is a replica that has changed its shard, and awaits its full sync
     refuses_full_sync: bool = False
     is_replaced: bool = False  #: it is a primary that knows of its successor, but cannot follow it
     replaced_data: tuple[str, ...] = ()  #: the folders in its ``dir`` with its files from before a full sync
@@ -301,6 +302,7 @@ async def survey(address: Address, access: Access) -> Survey:
                     host_change=facts.get("shardkv_host_change", ""),
                     given_up=frozenset(_listed(facts, "shardkv_given_up_nodes")),
                     has_rolled_back_primary="shardkv_primary_rolled_back" in facts,
+                    has_data_of_another_shard="shardkv_data_of_another_shard" in facts,
                     refuses_full_sync="shardkv_refuses_full_sync" in facts,
                     nodes_conf_error=facts.get("shardkv_nodes_conf_error", ""),
                     is_replaced="shardkv_replaced_primary" in facts,

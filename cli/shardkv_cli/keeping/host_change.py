@@ -27,7 +27,7 @@ from ..cluster.placement import most_shards
 from ..cluster.plan import Member as NewNode
 from ..cluster.plan import PlanError
 from ..cluster.preflight import require_compatible
-from ..cluster.remedies import for_lost_node, heirs_of
+from ..cluster.remedies import for_lost_node, heirs_of, running_replicas
 from ..cluster.survey import NodeReport, Survey, read_view, survey
 from ..cluster.voters import knows_voters
 from ..exits import Failure, Resumable, Unchanged
@@ -261,7 +261,7 @@ class HostChange:
             if finding.serious and not (finding.kind in ("copying", "unlinked") and leaving.issuperset(finding.nodes)):
                 return finding.text
         for node in seen.nodes:  # A primary counts a new replica only when that has acknowledged its stream.
-            if node.lacks_replicas and sum(each.is_live for each in heirs_of(seen, node)) >= node.min_replicas:
+            if node.lacks_replicas and sum(each.is_live for each in running_replicas(seen, node)) >= node.min_replicas:
                 return f"{node.address} refuses writes: {node.write_refusal}"
         return ""
 

@@ -36,7 +36,7 @@ from ..bus.messages import FORCEACK, AuthAck, AuthRequest, Fail, Header
 from ..effects import Follow
 from ..liveness.gossip import ping_without_gossip
 from ..migration.slot_claims import announce, outranking_owner
-from ..migration.succession import inherit_slots, slot_state_of_shard
+from ..migration.succession import has_data_of_another_shard, inherit_slots, slot_state_of_shard
 from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, may_stand, reason_to_refuse
 from ..retries import next_attempt
@@ -119,8 +119,8 @@ def _needs_failover(core: Core, me: Node, primary: Node) -> bool:
     if core.data.is_discarded:
         _complain(core, "a full sync has discarded my data, and has not ended.")
         return False
-    if core.data.slot_state is not None and core.data.slot_state.shard != me.shard_id:
-        _complain(core, "my data are still those of another shard. CLUSTER FAILOVER TAKEOVER takes over regardless.")
+    if has_data_of_another_shard(core):
+        _complain(core, "my data are those of another shard until a full sync has ended.")
         return False
     if may_stand(core):
         return True

@@ -159,6 +159,12 @@ def slot_state_of_shard(core: Core) -> SlotState | None:
     return state if state is not None and _is_of_shard(core, state) else None
 
 
+def has_data_of_another_shard(core: Core) -> bool:
+    """Whether this node is a replica that has changed its shard, and has not had a full sync since."""
+    me, state = core.view.me, core.data.slot_state
+    return me.is_replica and state is not None and state.shard != me.shard_id
+
+
 def inherit_slots(core: Core) -> None:
     """Give a replica that has just been promoted the slots of its shard, before it claims anything. Where its view is
     not certain of a slot, the slot state decides."""

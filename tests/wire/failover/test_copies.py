@@ -243,3 +243,23 @@ def test_hosts_that_recover_has_given_up_stay_out_until_they_are_emptied(cluster
     ask(lost[1], "CLUSTER", "RESET")
     admin("add-node", place(lost[1]), place(survivor), "--replica", "--yes")
     assert_healthy(survivor)
+
+
+@pytest.mark.parametrize("verb", ["recover", "fix"])
+def test_the_data_of_another_shard_are_not_taken_for_a_copy(cluster_nodes, verb):
+    first, lost, third, moved = cluster_nodes(4, **OPTIONS, cluster_allow_replica_migration="no")
+    admin("create-cluster", *map(place, (first, lost, third)), "--replicas", 0, "--yes")
+    wait_for(lambda: ask(first, "SET", "b", "of the first shard"), 60)
+    admin("add-node", place(moved), place(first), "--replica-of", place(first), "--yes")
+    wait_for(lambda: ask(moved, "DBSIZE") == 1, 60)
+    ask(moved, "CONFIG", "SET", "masteruser", "nobody", "masterauth", "wrong")
+    ask(moved, "CLUSTER", "REPLICATE", ask(lost, "CLUSTER", "MYID"))
+    wait_for(lambda: b"shardkv_data_of_another_shard:1" in ask(moved, "INFO"), 60)
+    assert "data of another shard" in refusal("failover", place(moved), "--takeover")
+    lost.kill()
+    ask(moved, "CONFIG", "SET", "masteruser", "", "masterauth", "")
+    words = (verb, place(moved), *["--give-up", lost.host] * (verb == "recover"))
+    assert "--give-up-lost-slots" in refusal(*words)
+    wait_for(lambda: admin(*words, "--give-up-lost-slots", "--yes"), 60)
+    assert_healthy(first)
+    assert (ask(first, "GET", "b"), ask(moved, "ROLE")[0]) == (b"of the first shard", b"slave")

@@ -257,6 +257,7 @@ def _stale_files(ctx: Context, machine: ClusterMachine) -> Fields:
     """The fields about files that are out of date. Each is there only while it applies."""
     view, replication = machine.view, ctx.replication
     fields: dict[str, str | int] = {
+        "shardkv_data_of_another_shard": int(machine.has_data_of_another_shard),
         "shardkv_given_up_nodes": ",".join(sorted(view.given_up)),
         "shardkv_nodes_conf_error": ctx.readiness.nodes_conf_error,
         "shardkv_primary_rolled_back": int(machine.has_rolled_back_primary),
