@@ -15,7 +15,8 @@ from .survey import NodeReport, Survey
 
 _FOR_LONE_PRIMARY: Final = Advice(
     "Do not let them meet, because each side may have writes that the other lacks. If the primary has started from an "
-    "older copy of its disk, stop it, and check again. If you have removed the replicas on purpose, stop those."
+    "older copy of its disk, stop it for good, and check again. Treat it as lost then, and never start it from that "
+    "disk. If you have removed the replicas on purpose, stop those."
 )
 
 
