@@ -31,13 +31,14 @@ class Invariants:
                 before = self.owners.setdefault((epoch, start), name)
                 assert before == name, f"{before} and {name} own slot {start} in epoch {epoch} (seed {self._seed})"
 
-    def note_vote(self, voter: Host, candidate: str, epoch: int, shard: str) -> None:
-        """No node votes twice for a shard in an epoch, whatever happens to it in between."""
+    def note_vote(self, voter: Host, candidate: str, epoch: int, shard: str, *, has_new_id: bool = False) -> None:
+        """No node votes twice for a shard in an epoch, whatever happens to it in between. ``has_new_id`` says that a
+        reset has since put another ID on the voter's disk, so the ID that has voted cannot vote again."""
         before = self.votes.setdefault((voter.name, shard, epoch), candidate)
         assert before == candidate, (
             f"{voter.name} votes for {before} and {candidate} in epoch {epoch} (seed {self._seed})"
         )
-        assert voter.disk.last_vote_epoch >= epoch, f"a vote that was not persisted (seed {self._seed})"
+        assert has_new_id or voter.disk.last_vote_epoch >= epoch, f"a vote that was not persisted (seed {self._seed})"
 
 
 def check_view(host: Host, view: ClusterView) -> None:

@@ -540,7 +540,10 @@ class Cluster:
             self.bytes += self.bytes_of(send.message)
         if type(send.message) is AuthAck and send.link in host.links:
             there, _ = host.links[send.link].other(host.name)
-            self.invariants.note_vote(host, there, send.message.epoch, self.hosts[there].disk.me.shard_id)
+            assert host.machine is not None
+            has_new_id = send.message.header.sender not in (host.disk.myself, host.machine.view.myself)
+            shard = self.hosts[there].disk.me.shard_id
+            self.invariants.note_vote(host, there, send.message.epoch, shard, has_new_id=has_new_id)
         link = host.links.get(send.link)
         if link is None:
             return
