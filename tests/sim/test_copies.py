@@ -447,3 +447,16 @@ def test_a_replica_with_the_data_of_another_shard_can_be_forced_to_take_over_onl
     world.order("n3", Failover(force=True))
     world.until(lambda: world.serving(0) == ["n3"], 10, "n3 serves")
     assert value in world.values("n3", 0)
+
+
+def test_the_answer_to_a_handshake_tells_what_data_its_sender_has(seed):
+    world = World(seed, nodes=4, quorum=False)
+    world.acknowledge_a_write()
+    world.order("n3", ResetNode(hard=True, empty=True))
+    peers = world.machine("n3")._core.peers
+    world.drops = lambda _, receiver, message: receiver == "n3" and world.id("n0") in peers  # only that answer arrives
+    world.meet("n3", "n0")
+    world.until(lambda: world.id("n0") in peers, NODE_TIMEOUT, "n3 knows n0")
+    announced = peers[world.id("n0")].announced
+    assert announced.keys > 0
+    assert announced.position.offset > 0
