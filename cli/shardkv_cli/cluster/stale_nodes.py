@@ -28,10 +28,11 @@ def stale_nodes(seen: Survey) -> Iterator[tuple[Finding, Advice]]:
     running = [node for node in seen.nodes if node.own is not None]
     for node in running:
         followers = [each for each in running if each.own and each.own.primary == node.line.id]
+        is_alone = node.view == (node.own,) and node.line.slots
         if any(each.has_rolled_back_primary for each in followers):
             text = f"{node.address} has forgotten that it is a primary, because its disk is an older one"
             yield Finding("rolled-back", text, (str(node.address),)), _for_rolled_back(best_first(followers)[0])
-        elif node.view == (node.own,) and node.line.slots and any(each.keys for each in followers):
+        elif is_alone and any(each.keys and not each.refuses_full_sync for each in followers):
             text = f"{node.address} knows no other node, although it has replicas with keys"
             yield Finding("lone-primary", text, (str(node.address),)), _FOR_LONE_PRIMARY
     for node in running:
