@@ -161,8 +161,8 @@ def slot_state_of_shard(core: Core) -> SlotState | None:
 
 def has_data_of_another_shard(core: Core) -> bool:
     """Whether this node is a replica that has changed its shard, and has not had a full sync since."""
-    me, state = core.view.me, core.data.slot_state
-    return me.is_replica and state is not None and state.shard != me.shard_id
+    state = core.data.slot_state
+    return core.view.me.is_replica and state is not None and not _is_of_shard(core, state)
 
 
 def inherit_slots(core: Core) -> None:
