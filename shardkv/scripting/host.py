@@ -27,7 +27,7 @@ from .failure import ScriptError
 from .functions import Function
 from .libraries import install
 from .library_state import LibraryState
-from .lua_sources import source
+from .lua_sources import compiled as compiled_file
 from .memory import LuaMemory
 from .port import ScriptPort
 
@@ -86,6 +86,7 @@ class Sandbox:
             self.compiled_calls = None
         compiled = None if self.compiled_calls is None else self.compiled_calls.load_libraries(self._lua)
         self._make_table = None if compiled is None else compiled[b"own"][b"make_table"]
+        libraries, self._json = install(self._lua, self._memory, self.api.no_memory, compiled)
         options = self._lua.table_from(
             {
                 b"depth": DEPTH_MAX,
@@ -96,7 +97,7 @@ class Sandbox:
                 b"platforms": self._load("platforms.lua"),
                 b"quicken": quicken,
                 b"compiled": compiled,
-                b"libraries": install(self._lua, self._memory, self.api.no_memory, compiled),
+                b"libraries": libraries,
             }
         )
         callbacks = self.api.functions() | {b"poll": self._poll}
@@ -108,7 +109,7 @@ class Sandbox:
         self.set_limit(limit)
 
     def _load(self, name: str) -> Any:
-        return self._lua.compile(source(name), name=_CHUNK)
+        return compiled_file(self._lua, name, _CHUNK)
 
     def _callbacks(self, functions: dict[bytes, Callable[..., Any]]) -> Any:
         return self._lua.table_from({name: self._memory.callback(each) for name, each in functions.items()})
@@ -143,6 +144,12 @@ class Sandbox:
         """Run a full garbage collection, which frees unreferenced compiled code."""
         self._memory.collect_garbage()
         self._collect_above = max(COLLECT_ABOVE, 2 * self._lua.get_memory_used())
+
+    def flush(self) -> None:
+        """After all scripts or libraries have been dropped: undo their settings of cjson, and free their code."""
+        with self._memory:
+            self._json.reset_settings()
+        self.collect()
 
     def tidy_up(self) -> None:
         """After a script: restore the limit that ``_poll`` may have raised, and collect garbage if there is a lot."""

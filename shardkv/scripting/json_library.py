@@ -19,6 +19,7 @@ class JsonLibrary:
     def __init__(self, crossing: Crossing, runtime: Any, null: Any, compile_json: Any) -> None:
         self._crossing, self._runtime, self._null, self._compile_json = crossing, runtime, null, compile_json
         self.settings, self._encode, self._decode = compiled(runtime, "cjson.lua")(null)
+        self._defaults = dict(self.settings.items())
         self.table = runtime.table_from({b"null": null, b"_NAME": b"cjson", b"_VERSION": b"2.1.0"})
         functions: dict[bytes, Callable[..., Any]] = {
             b"encode": self.encode,
@@ -37,6 +38,11 @@ class JsonLibrary:
             crossing.define(self.table, name, function)
         if compile_json is not None:
             compile_json(self.table, self.settings, null)
+
+    def reset_settings(self) -> None:
+        """Undo what scripts have set."""
+        for name, value in self._defaults.items():
+            self.settings[name] = value
 
     def encode(self, *arguments: Any) -> Any:
         """JSON text of a value."""

@@ -25,10 +25,11 @@ return null
 
 def install(
     runtime: Any, memory: LuaMemory, exhausted: Callable[[], NoReturn] | None = None, compiled: Any = None
-) -> Any:
-    """The libraries for one runtime: a Lua table of their tables by name, which scripts must not be able to change.
-    ``debug``, ``math``, ``python`` and ``newproxy`` must still be among the runtime's globals; for ``exhausted`` see
-    ``Crossing``. The functions in ``compiled`` (``CompiledCalls.libraries``) replace those of the same names."""
+) -> tuple[Any, JsonLibrary]:
+    """The libraries for one runtime: a Lua table of their tables by name, which scripts must not be able to change,
+    and the instance of cjson. ``debug``, ``math``, ``python`` and ``newproxy`` must still be among the runtime's
+    globals; for ``exhausted`` see ``Crossing``. The functions in ``compiled`` (``CompiledCalls.libraries``) replace
+    those of the same names."""
     crossing = Crossing(runtime, memory, exhausted)
     libraries = {
         b"cmsgpack": msgpack_table(crossing, runtime),
@@ -42,5 +43,5 @@ def install(
         for library, table in libraries.items():
             for name, function in compiled[library].items():
                 table[name] = function
-    libraries[b"cjson"] = JsonLibrary(crossing, runtime, runtime.execute(_NULL), compile_json).table
-    return runtime.table_from(libraries)
+    json = JsonLibrary(crossing, runtime, runtime.execute(_NULL), compile_json)
+    return runtime.table_from(libraries | {b"cjson": json.table}), json

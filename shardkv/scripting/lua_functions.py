@@ -23,6 +23,7 @@ from typing import Any, Final, NoReturn
 
 from lupa.lua51 import LuaError, LuaRuntime
 
+from .lua_sources import bytecode
 from .memory import RESERVE, LuaMemory
 
 _SMALL: Final = RESERVE // 4
@@ -144,7 +145,7 @@ class Crossing:
         self._runtime = runtime
         self._refuse = exhausted
         as_function = runtime.eval(b"python.as_function")
-        self._arm, self._define, self._call = runtime.execute(_ARM, as_function, name=b"=crossing")
+        self._arm, self._define, self._call = runtime.execute(bytecode(_ARM, b"=crossing"), as_function)
         self._memory = memory
 
     def define(self, table: Any, name: bytes, call: Callable[..., Any]) -> None:

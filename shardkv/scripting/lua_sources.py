@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
@@ -9,11 +10,16 @@ from typing import Any, Final
 _SOURCES: Final = {file.name: file.read_bytes() for file in Path(__file__).parent.glob("*.lua")}
 
 
-def source(name: str) -> bytes:
-    """The text of a Lua file of this package."""
-    return _SOURCES[name]
+def compiled(runtime: Any, name: str, chunk_name: bytes | None = None) -> Any:
+    """A Lua file of this package as a function. Errors name it by ``chunk_name``, or else after the file."""
+    return runtime.compile(bytecode(_SOURCES[name], chunk_name or b"=" + name.encode()))
 
 
-def compiled(runtime: Any, name: str) -> Any:
-    """The file as a function, named after itself in errors."""
-    return runtime.compile(source(name), name=b"=" + name.encode())
+@cache
+def bytecode(text: bytes, chunk_name: bytes) -> bytes:
+    """Compile one of this package's own texts, once for all interpreters of the process."""
+    from lupa.lua51 import LuaRuntime
+
+    runtime = LuaRuntime(encoding=None)
+    dump: bytes = runtime.eval(b"string.dump")(runtime.compile(text, name=chunk_name))
+    return dump

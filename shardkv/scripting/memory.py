@@ -14,7 +14,7 @@ from collections.abc import Callable
 from traceback import clear_frames
 from typing import Any, Final
 
-from .lua_sources import source
+from .lua_sources import compiled
 
 #: Kept free for the small values that are passed without a check.
 RESERVE: Final = 256 * 1024
@@ -32,8 +32,7 @@ class LuaMemory:
         self._runtime = runtime
         self.used: Callable[[], int] = runtime.get_memory_used
         self.set_limit(0)
-        self._refill_references = runtime.execute(source("references.lua"), _REFERENCES, name=b"=sandbox")
-        self._refill_references()
+        self._refill_references = compiled(runtime, "references.lua", b"=sandbox")(_REFERENCES)
         self._references_kept = 0
 
     def set_limit(self, limit: int) -> None:

@@ -8,7 +8,14 @@ local wanted = ...
 local registry = debug.getregistry()
 local last_used = math.max(table.maxn(registry), registry[0] or 0)
 
---- Make sure that `wanted` slots are free.
+registry[last_used + 1] = registry[0] or 0
+for slot = last_used + 2, last_used + wanted do
+  registry[slot] = slot - 1
+end
+last_used = last_used + wanted
+registry[0] = last_used
+
+--- Make sure that `wanted` slots are free again.
 return function()
   local free, slot = 0, registry[0] or 0
   while slot ~= 0 and free < wanted do

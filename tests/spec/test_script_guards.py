@@ -115,6 +115,13 @@ def test_an_instance_of_cjson_outlives_its_coroutine_but_not_its_script(kv):
         assert kv("EVAL", script, 0) == "[0.33]"
 
 
+def test_a_flush_resets_the_settings_of_cjson(kv):
+    kv("EVAL", "cjson.encode_number_precision(2)", 0)
+    assert kv("EVAL", "return cjson.encode(1.125)", 0) == "1.1"
+    kv("SCRIPT", "FLUSH")
+    assert kv("EVAL", "return cjson.encode(1.125)", 0) == "1.125"
+
+
 def test_gsub_passes_on_the_error_of_its_function_unchanged(kv):
     script = "return select(2, pcall(function() return ('a'):gsub('a', rawget) end))"
     assert kv("EVAL", script, 0) == "bad argument #1 to '?' (table expected, got string)"

@@ -1,7 +1,7 @@
 """Scripts and functions: EVAL, FCALL, SCRIPT and FUNCTION.
 
-As in Redis, scripts and libraries have separate interpreters, each created on first use. Scripts cannot leave state in
-them, so a flush only drops the compiled code. A script is propagated as its effects.
+As in Redis, scripts and libraries have separate interpreters, each created on first use. A flush keeps the interpreter:
+it drops the compiled code and resets the settings of cjson. A script is propagated as its effects.
 """
 
 from __future__ import annotations
@@ -237,7 +237,7 @@ class Scripts:
         """SCRIPT FLUSH."""
         self.cache.clear()
         if self._for_eval is not None:
-            self._for_eval.collect()
+            self._for_eval.flush()
 
     def source_of(self, command: Command, words: list[bytes]) -> tuple[str, bytes, int]:
         """The name, the code and the flags of what EVAL, EVALSHA or FCALL would run; for a function, the code of its
@@ -379,7 +379,7 @@ class Scripts:
         """FUNCTION FLUSH."""
         self.store.registry.clear()
         if self._for_functions is not None:
-            self._for_functions.collect()
+            self._for_functions.flush()
 
     def library_codes(self) -> list[bytes]:
         """The sources of all libraries, for snapshots and FUNCTION DUMP."""
