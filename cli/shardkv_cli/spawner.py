@@ -57,7 +57,6 @@ class Spawner:
         self._lines = b""
         self._lock = RLock()
         self._codes: dict[int, int] = {}
-        self.owner = os.getpid()
 
     def spawn(self, words: list[str], output: str, path: list[str] | None = None) -> int:
         """Start ``shardkv-node`` with these arguments and an output file, and return its pid. ``path`` becomes its

@@ -7,6 +7,9 @@ So the garbage collector rests meanwhile, and signal handlers are called afterwa
 A signal waits only for a limited time, because the work may be an endless script. Then its handler is called anyway.
 If that raises, the script is stopped at a safe point, and the caller gets the exception after it. Any other work that
 takes so long gets the exception where it is.
+
+A thread other than the main one gets no signals, but time limits are raised in it. It passes its work to one of the
+``work_threads``. The main thread does its own work, because that would slow down every request of every test.
 """
 
 from __future__ import annotations
@@ -17,12 +20,14 @@ import gc
 import signal
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from functools import partial
 from importlib import import_module
 from types import FrameType
 from typing import Any, Final, TypeVar
 
 from .platforms import SignalAction, at_fork, essence_of_action, signal_action
 from .unpatched import new_lock, new_reentrant_lock, start_thread, thread_id
+from .work_threads import run_undisturbed
 
 #: How long Ctrl-C waits for a request, in seconds.
 INTERRUPT_SECONDS: Final = 1.0
@@ -48,7 +53,7 @@ class Turns:
 
     @property
     def inside(self) -> bool:
-        """Whether the calling thread has the turn."""
+        """Whether the calling thread does the work of a turn."""
         return self._thread == thread_id()
 
     def run(self, work: Callable[..., Result], *arguments: object) -> Result:
@@ -63,6 +68,8 @@ class Turns:
                 _collector.pause(signals)
                 while not self._lock.acquire(False):
                     self._wait(signals)
+                if not signals.in_main_thread:
+                    return run_undisturbed(partial(self._run_here, work, arguments))
                 self._thread = thread
                 return work(*arguments)
             finally:
@@ -88,6 +95,14 @@ class Turns:
                 signals.released = True
                 if signals.waiting or signals.raised is not None:
                     signals.deliver()
+
+    def _run_here(self, work: Callable[..., Result], arguments: tuple[object, ...]) -> Result:
+        """Do the work of a thread that has the turn and waits."""
+        self._thread = thread_id()
+        try:
+            return work(*arguments)
+        finally:
+            self._thread = None
 
     def _wait(self, signals: _HeldSignals) -> None:
         """Wait until the turn is free. The collector may run meanwhile, or waiting threads would stop it for good."""
@@ -141,6 +156,15 @@ def _runs_code(handler: object) -> bool:
     return callable(handler) and getattr(handler, "__name__", "") != "_sighandler_noop"
 
 
+def in_main_thread() -> bool:
+    """Python refuses a handler from any other thread before it looks at the handler. gevent cannot patch that."""
+    try:
+        _set_handler(signal.SIGINT, None)
+    except (TypeError, ValueError) as refusal:
+        return isinstance(refusal, TypeError)
+    raise AssertionError("None has been accepted as a signal handler")
+
+
 class _HeldSignals:
     """Stands in for all signal handlers during one turn.
 
@@ -156,6 +180,7 @@ class _HeldSignals:
     # Nearly all turns leave these as they are.
     ending = False  #: the work is done
     released = False
+    in_main_thread = True
     raised: BaseException | None = None
     _handlers: Mapping[int, Any] = {}
     _special_actions: tuple[tuple[int, object], ...] = ()  #: what a C library or ``siginterrupt`` has set
@@ -173,6 +198,8 @@ class _HeldSignals:
             handlers = {number: each for number, each in zip(_SIGNALS, everything, strict=True) if _runs_code(each)}
             _HeldSignals._known = everything, handlers
         self._handlers = handlers
+        if not handlers:
+            self.in_main_thread = in_main_thread()
         for number, handler in handlers.items():
             action = SignalAction()
             signal_action(number, None, action)
@@ -181,7 +208,8 @@ class _HeldSignals:
             except ValueError as error:
                 if error.__traceback__ is not None and error.__traceback__.tb_next is not None:
                     raise  # a handler has raised it
-                return  # This is not the main thread, so no handler can interrupt it.
+                self.in_main_thread = False  # so no handler can interrupt it
+                return
             if replaced is not handler:  # a handler has changed it since the look
                 self._handlers = {**self._handlers, number: replaced}
                 if not callable(replaced):

@@ -70,12 +70,15 @@ class _EngineClient:
             raise TypeError(f"server must be a shardkv.InProcess, not {type(server).__name__}")
         connected = arguments.pop("connected", True)
         redis_arguments.check(arguments, type(self), pool_class, connection)
-        pool = arguments.get("connection_pool")
-        settings = arguments if pool is None else redis_arguments.with_defaults(pool.connection_kwargs)
-        if pool is not None and issubclass(pool.connection_class, connection):
-            server = settings.get("server") or getattr(pool.connection_class, "server", None)
-            server = server or _implicit_engine(settings)
+        pool: Any = arguments.get("connection_pool")
+        connects_with = getattr(pool, "connection_class", None)
+        if isinstance(connects_with, type) and issubclass(connects_with, connection):
+            settings = redis_arguments.with_defaults(pool.connection_kwargs)
+            server = settings.get("server") or getattr(connects_with, "server", None) or _implicit_engine(settings)
+        elif not (pool is None or isinstance(connects_with, type) or issubclass(type(pool), pool_class)):
+            server = server or InProcess()  # A stand-in for a pool, such as a mock, gets the requests itself.
         else:  # a pool of real connections only lends its settings
+            settings = arguments if pool is None else redis_arguments.with_defaults(pool.connection_kwargs)
             server = server or _implicit_engine(settings)
             settings = redis_arguments.for_pool(settings, pool_class, connection) | {"server": server}
             pool = pool_class(connection_class=connection, **settings)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import errno
-import os
 from collections import deque
 from collections.abc import Callable, Mapping
 from math import inf
@@ -25,7 +24,7 @@ from .clock import Clock
 from .options import words_of
 from .platforms import monotonic, process_id
 from .timeouts import RealTimeouts
-from .unpatched import sleep, start_thread
+from .unpatched import getpid, sleep, start_thread
 
 if TYPE_CHECKING:
     from shardkv.state.session import Session
@@ -82,7 +81,7 @@ class EngineHost:
         clock.changed = self.moved
 
     def _begin(self) -> None:
-        self.process = os.getpid()
+        self.process = getpid()
         self.turns = Turns(self._stop_script)
         self.reachable = True
         self.log: deque[str] = deque(maxlen=LOG_LINES)
@@ -138,7 +137,7 @@ class EngineHost:
     @property
     def forked(self) -> bool:
         """Whether this is a forked process's copy, which must not be used."""
-        return (process_id.known or os.getpid()) != self.process
+        return (process_id.known or getpid()) != self.process
 
     @property
     def has_logins(self) -> bool:
@@ -391,4 +390,4 @@ class _World(NoWorld):
 
     def facts(self) -> Facts:
         """This process, and when the engine was made."""
-        return {**super().facts(), "pid": os.getpid(), "started": self._started}
+        return {**super().facts(), "pid": getpid(), "started": self._started}

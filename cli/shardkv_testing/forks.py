@@ -3,24 +3,26 @@
 Each fork gets a channel to its parent. To connect, the child sends one end of a socket pair through it, with the id of
 the engine. A thread of the parent reads the channel until the child and its descendants have ended. A control, such as
 a reset or a move of the clock, gets a connection too, which carries one pickled call and its outcome.
+
+Python warns of a fork while there are other threads. So that thread ends before each fork, and a new one starts after.
 """
 
 from __future__ import annotations
 
 import _socket
-import os
 import pickle
 import socket
 from contextlib import closing, suppress
 from functools import partial
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 from weakref import WeakValueDictionary
 
-from .listener import READ_SIZE, relay
+from .after_fork import when_fork_has_returned
+from .listener import READ_SIZE, relay, shut_down
 from .platforms import at_fork
 from .sockets import EngineSocket
-from .unpatched import Socket, new_lock, start_thread, thread_id
+from .unpatched import Socket, built_in, getpid, new_lock, start_thread, thread_id
 
 if TYPE_CHECKING:
     from .engine_host import EngineHost
@@ -32,8 +34,12 @@ _REQUESTS, _CONTROL = b"R", b"C"
 _hosts: Final[WeakValueDictionary[int, EngineHost]] = WeakValueDictionary()
 #: The channels to ancestors, by their process id.
 _channels: Final[dict[int, Socket]] = {}
-#: For each thread that is forking: the process id, and the parent's and the child's end of the channel.
-_forking: Final[dict[int, tuple[int, Socket, Socket]]] = {}
+#: The parent's ends of channels, each with the engines that its child may use.
+_Children: TypeAlias = "dict[Socket, dict[int, EngineHost]]"
+#: For each thread that is forking: the process id, the new child's end of its channel, and all children.
+_forking: Final[dict[int, tuple[int, Socket, _Children]]] = {}
+_acceptors: Final[list[_Acceptor]] = []
+_select: Final = built_in("select")
 
 
 def share(host: EngineHost) -> None:
@@ -124,23 +130,30 @@ def _own_hosts() -> dict[int, EngineHost]:
 
 
 def _before_fork() -> None:
-    if _own_hosts():
-        _forking[thread_id()] = (os.getpid(), *_socket_pair())
+    if hosts := _own_hosts():
+        ours, theirs = _socket_pair()
+        children = {ours: hosts}
+        _forking[thread_id()] = getpid(), theirs, children
+        with suppress(IndexError):
+            while True:
+                children |= _acceptors.pop().stop()
 
 
 def _in_parent() -> None:
     if fork := _forking.pop(thread_id(), None):
-        _, ours, theirs = fork
+        _, theirs, children = fork
         theirs.close()
-        start_thread(_accept, ours, _own_hosts())
+        when_fork_has_returned(lambda: _acceptors.append(_Acceptor(children)))
 
 
 def _in_child() -> None:
+    _acceptors.clear()
     for host in list(_hosts.values()):
         host.clock.original = partial(_control_clock, host)
     if fork := _forking.pop(thread_id(), None):
-        parent, theirs, ours = fork
-        theirs.close()
+        parent, ours, children = fork
+        for channel in children:
+            channel.close()
         _channels[parent] = ours
 
 
@@ -148,21 +161,63 @@ def _control_clock(host: EngineHost, name: str, *arguments: object) -> Any:
     return control(host, f"clock.{name}", *arguments)
 
 
-def _accept(channel: Socket, hosts: dict[int, EngineHost]) -> None:
-    with closing(channel), suppress(OSError):
-        while True:
-            message, descriptors, _, _ = socket.recv_fds(cast("socket.socket", channel), 1 + _ID_SIZE, 1)
-            if not descriptors:
-                return
-            peer = Socket(fileno=descriptors[0])
-            peer.setblocking(True)
-            host = hosts.get(int.from_bytes(message[1:]))
-            if host is None:  # it was garbage in this process when the fork was made
-                peer.close()
-            elif message[:1] == _CONTROL:
-                start_thread(_answer, host, peer)
-            else:
-                start_thread(relay, partial(connect, host), peer)
+class _Acceptor:
+    """A thread that accepts the connections of forked processes, until they have all ended."""
+
+    def __init__(self, children: _Children) -> None:
+        self._children = children
+        self._stopping, self._stopped = _socket_pair()
+        self._closing = new_lock()
+        self._join = start_thread(self._serve)
+
+    def stop(self) -> _Children:
+        """End the thread. Returns the children that are left."""
+        with self._closing:
+            shut_down(self._stopping)
+        self._join()
+        return self._children
+
+    def _serve(self) -> None:
+        try:
+            self._accept_until_stopped()
+        finally:
+            with self._closing:
+                self._stopping.close()
+                self._stopped.close()
+
+    def _accept_until_stopped(self) -> None:
+        channels = {channel.fileno(): channel for channel in self._children}
+        waiting = _select.poll()
+        for descriptor in (*channels, self._stopped.fileno()):
+            waiting.register(descriptor, _select.POLLIN)
+        while self._children:
+            for descriptor, _ in waiting.poll():
+                if (channel := channels.get(descriptor)) is None:
+                    return
+                if not _accept(channel, self._children[channel]):
+                    waiting.unregister(descriptor)
+                    del self._children[channel]
+                    channel.close()
+
+
+def _accept(channel: Socket, hosts: dict[int, EngineHost]) -> bool:
+    """Take one connection from a channel. Returns False if the channel has ended."""
+    try:
+        message, descriptors, _, _ = socket.recv_fds(cast("socket.socket", channel), 1 + _ID_SIZE, 1)
+    except OSError:
+        return False
+    if not descriptors:
+        return False
+    peer = Socket(fileno=descriptors[0])
+    peer.setblocking(True)
+    host = hosts.get(int.from_bytes(message[1:]))
+    if host is None:  # it was garbage in this process when the fork was made
+        peer.close()
+    elif message[:1] == _CONTROL:
+        start_thread(_answer, host, peer)
+    else:
+        start_thread(relay, partial(connect, host), peer)
+    return True
 
 
 at_fork(before=_before_fork, after_in_parent=_in_parent, after_in_child=_in_child)

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import os
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from typing import Final
 
 from .sockets import EngineSocket
-from .unpatched import Socket, accept, blocking, start_thread
+from .unpatched import Socket, accept, blocking, getpid, start_thread
 
 READ_SIZE: Final = 1 << 16
 
@@ -41,7 +40,7 @@ def shut_down(sock: Socket | EngineSocket) -> None:
 @contextmanager
 def listen(connect: Callable[[], Socket | EngineSocket], port: int) -> Iterator[int]:
     """Accept connections on 127.0.0.1 inside the block; yields the port. Raises OSError if it is in use."""
-    process, listening = os.getpid(), True
+    process, listening = getpid(), True
     peers: set[Socket] = set()
 
     def serve(peer: Socket) -> None:
@@ -67,7 +66,7 @@ def listen(connect: Callable[[], Socket | EngineSocket], port: int) -> Iterator[
         try:
             yield listener.getsockname()[1]
         finally:
-            if os.getpid() == process:  # a fork lacks the threads
+            if getpid() == process:  # a fork lacks the threads
                 listening = False
                 last.connect_ex(listener.getsockname())  # ends the wait for a connection
                 join()

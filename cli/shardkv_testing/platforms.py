@@ -10,7 +10,7 @@ from collections.abc import Callable
 from operator import itemgetter
 from typing import Final
 
-from .unpatched import built_in
+from .unpatched import getpid, system_calls
 
 #: Windows cannot fork.
 at_fork: Callable[..., None] = getattr(os, "register_at_fork", lambda **hooks: None)
@@ -24,14 +24,14 @@ class _ProcessId:
     """Saves each request a system call. It is None during a fork."""
 
     def __init__(self) -> None:
-        self.known: int | None = os.getpid()
+        self.known: int | None = getpid()
         at_fork(before=self._forget, after_in_parent=self._learn, after_in_child=self._learn)
 
     def _forget(self) -> None:
         self.known = None
 
     def _learn(self) -> None:
-        self.known = os.getpid()
+        self.known = getpid()
 
 
 process_id: Final = _ProcessId()
@@ -74,7 +74,6 @@ if sys.platform == "win32":
 
 else:
     _HAS_CLOCKS = hasattr(time, "clock_gettime")  # POSIX leaves it optional
-    _posix = built_in("posix")
     #: C's ``sigaction``. Setting a handler in Python replaces the flags, and any handler that a C library has set.
     signal_action = ctypes.PyDLL(None).sigaction
 
@@ -86,19 +85,19 @@ else:
         """A descriptor that can be made readable."""
 
         def __init__(self) -> None:
-            ends: tuple[int, int] = _posix.pipe()
+            ends: tuple[int, int] = system_calls.pipe()
             self._reader, self._writer = ends
 
         def fileno(self) -> int:
             return self._reader
 
         def fill(self) -> None:
-            _posix.write(self._writer, b"\0")
+            system_calls.write(self._writer, b"\0")
 
         def drain(self) -> None:
-            _posix.read(self._reader, 1)
+            system_calls.read(self._reader, 1)
 
         def close(self) -> None:
             """Close both ends."""
-            _posix.close(self._reader)
-            _posix.close(self._writer)
+            system_calls.close(self._reader)
+            system_calls.close(self._writer)

@@ -1,25 +1,27 @@
 """The pytest plugin: ``shardkv``, ``shardkv_server`` and ``shardkv_cluster``, with nothing to import.
 
 Loaded in every run of pytest where shardkv is installed, so it imports nothing before a test asks for a fixture.
-Each test gets a new engine and new nodes. The nodes take the ports of those that an earlier test had.
+Each test gets a new engine and new nodes. The nodes take the ports of those that an earlier test had. Nodes to which an
+application is still connected are emptied instead.
 
 PYTEST_DONT_REWRITE
 """
 
 from __future__ import annotations
 
-import os
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from os import getpid  # by name: a test may patch os.getpid
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
 import pytest
 
 if TYPE_CHECKING:
     from .cluster import Cluster
+    from .emptying import InitialState
     from .in_process import InProcess
     from .redis_clients import Redis
     from .server import Server, Started
@@ -138,7 +140,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Any:
     report = (yield).get_result()
     if report.failed and report.when != "teardown":
         for started in item.config.stash[_POOL].lent:
-            for node in getattr(started, "nodes", [started]):
+            for node in _nodes(started):
                 report.sections.append((f"log of the node on port {node.port}", node.log[-LOG_TAIL:]))
 
 
@@ -147,20 +149,21 @@ class Pool:
     the same options, because the suite may have kept its address."""
 
     def __init__(self) -> None:
-        self._process = os.getpid()
+        self._process = getpid()
         self._idle: dict[tuple[object, ...], list[Started]] = {}
         self._used: list[tuple[Any, Callable[..., Any], dict[str, Any]]] = []  #: idle, and as a test has left them
+        self._initial: dict[Started, InitialState] = {}
         self.lent: list[Started] = []
 
     @contextmanager
     def lend(self, kind: Callable[..., Kept], options: dict[str, Any]) -> Iterator[Kept]:
-        """A new server, at the address of an idle one if there is any."""
+        """An empty server, at the address of an idle one if there is any."""
         key = (kind, *sorted((name, str(value)) for name, value in options.items()))
-        idle, process = self._idle.setdefault(key, []), os.getpid()
+        idle, process = self._idle.setdefault(key, []), getpid()
         earlier = cast("Kept", idle.pop()) if idle else None  # the key names its kind
         if process == self._process:
             self._renew_used(earlier)
-        started = _started(kind, options, earlier)
+        started = self._renewed(kind, options, earlier)
         self.lent.append(started)
         try:
             yield started
@@ -169,7 +172,7 @@ class Pool:
             if process == self._process:
                 idle.append(started)
                 self._used.append((started, kind, options))
-            elif process == os.getpid():  # A forked test has started it, and no later test runs in that process.
+            elif process == getpid():  # A forked test has started it, and no later test runs in that process.
                 started.stop()
 
     def _renew_used(self, taken: Started | None) -> None:
@@ -179,7 +182,22 @@ class Pool:
         while self._used:
             used, kind, options = self._used.pop()
             if used is not taken and isinstance(used, Server):
-                _started(kind, options, used)
+                self._renewed(kind, options, used)
+
+    def _renewed(self, kind: Callable[..., Kept], options: dict[str, Any], earlier: Kept | None) -> Kept:
+        """The ``earlier`` server, emptied, if an application is still connected to it. Otherwise a new one."""
+        from .fake_files import real_files
+
+        with real_files():
+            from .emptying import InitialState
+
+        if getpid() != self._process:  # a forked test needs nodes of its own
+            return _started(kind, options, earlier)
+        if earlier is not None and self._initial[earlier].restore():
+            return earlier
+        started = _started(kind, options, earlier)
+        self._initial[started] = InitialState(_nodes(started))
+        return started
 
     def close(self) -> None:
         """Stop them all."""
@@ -187,6 +205,10 @@ class Pool:
             for started in [*self.lent, *(one for idle in self._idle.values() for one in idle)]:
                 stops.callback(started.stop)
             self._idle.clear()
+
+
+def _nodes(started: Started) -> list[Server]:
+    return cast("list[Server]", getattr(started, "nodes", [started]))
 
 
 def _started(kind: Callable[..., Kept], options: dict[str, Any], earlier: Kept | None) -> Kept:
@@ -215,7 +237,7 @@ class Engines:
         after this use even if there are other holders."""
         from . import InProcess
 
-        key, process = repr(sorted(options.items())), os.getpid()
+        key, process = repr(sorted(options.items())), getpid()
         if key not in self._engines:
             self._engines[key] = InProcess(**options)
         server = self._engines[key]
@@ -229,7 +251,7 @@ class Engines:
         finally:
             self._holders[key] -= 1
             # A forked test also tears down the fixtures that its parent has set up and still needs.
-            if process == os.getpid() and (isolated or not self._holders[key]):
+            if process == getpid() and (isolated or not self._holders[key]):
                 server.reset()
 
 

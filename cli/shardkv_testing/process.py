@@ -20,6 +20,7 @@ from shardkv_cli.spawner import Spawner
 from .fake_files import real_files
 from .platforms import monotonic
 from .ports import BUS_OFFSET, free_port
+from .unpatched import getpid
 
 if TYPE_CHECKING:
     from signal import Signals
@@ -65,7 +66,7 @@ class Forked:
         self, spawner: Callable[[], Spawner], words: list[str], output: Path, path: list[str] | None = None
     ) -> None:
         """Raises SpawnFault."""
-        self._spawner = spawner()
+        self._spawner, self._owner = spawner(), getpid()
         self.pid = self._spawner.spawn(words, str(output.absolute()), path)
         self.returncode: int | None = None
         self._started = start_time(self.pid)  #: tells it from a later process with the same pid
@@ -73,7 +74,7 @@ class Forked:
     @property
     def is_inherited(self) -> bool:
         """Whether this is a fork of the process that started it. A fork must not use its parent's spawner."""
-        return self._spawner.owner != os.getpid()
+        return self._owner != getpid()
 
     def poll(self) -> int | None:
         """The exit code, or None while it runs. A fork cannot learn the code, and gets that of a killed process."""
@@ -136,7 +137,7 @@ class Started(ABC):
         """Delete all keys, scripts and functions; False if it is known that more than those has changed."""
 
     def __enter__(self) -> Self:
-        self._entered_by = os.getpid()
+        self._entered_by = getpid()
         try:
             return self.start()
         except BaseException:
@@ -144,7 +145,7 @@ class Started(ABC):
             raise
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
-        if self._entered_by in (None, os.getpid()):
+        if self._entered_by in (None, getpid()):
             self.stop()
 
 

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import os
 import socket
 from typing import Any, Final
 
 from hiredis import Reader, pack_command
 
 from shardkv.errors import ReplyError
+
+from .unpatched import getpid
 
 #: How long a reply may take, in seconds.
 PATIENCE: Final = 30.0
@@ -17,11 +18,11 @@ PATIENCE: Final = 30.0
 class Requests:
     """One connection, opened on demand and reopened after it breaks."""
 
-    def __init__(self, host: str, port: int, password: str | None) -> None:
+    def __init__(self, host: str, port: int, password: str | None, patience: float = PATIENCE) -> None:
         self._address = (host, port)
-        self._password = password
+        self._password, self._patience = password, patience
         self._socket: socket.socket | None = None
-        self._process = os.getpid()
+        self._process = getpid()
         self._reader = Reader(replyError=ReplyError, encoding="utf-8", errors="surrogateescape")
 
     def __call__(self, *words: bytes | str | int) -> Any:
@@ -42,11 +43,11 @@ class Requests:
         return [self._reply() for _ in requests]
 
     def _connect(self) -> socket.socket:
-        if self._process != os.getpid():  # a fork must not read the replies of its parent
-            self._process = os.getpid()
+        if self._process != getpid():  # a fork must not read the replies of its parent
+            self._process = getpid()
             self.close()
         if self._socket is None:
-            self._socket = socket.create_connection(self._address, timeout=PATIENCE)
+            self._socket = socket.create_connection(self._address, timeout=self._patience)
             self._reader = Reader(replyError=ReplyError, encoding="utf-8", errors="surrogateescape")
             if self._password is not None:
                 self._socket.sendall(_pack("AUTH", self._password))

@@ -21,6 +21,7 @@ from .options import node_options, words_of
 from .ports import NODE_ADDRESSES
 from .process import START_SECONDS, STOP_SECONDS, TRIES, Forked, ServerFault, ServerProcess, Started, wait_for
 from .requests import Requests
+from .unpatched import getpid
 
 if TYPE_CHECKING:
     import redis
@@ -36,7 +37,8 @@ ROUNDS_SECONDS: Final = 0.01
 #: Option defaults that differ from a node's. A test can override them.
 DEFAULTS: Final[dict[str, object]] = {"save": "", "enable-debug-command": "local", "repl-diskless-sync-delay": 0}
 
-_spawners: Final[list[Spawner]] = []
+#: By the ID of the process that has started each. A fork has a copy of its parent's, which it must not use.
+_spawners: Final[dict[int, Spawner]] = {}
 
 
 def spawner() -> Spawner:
@@ -46,19 +48,18 @@ def spawner() -> Spawner:
     """
     if NO_NODES:
         raise ServerFault(NO_NODES)
-    if _spawners and _spawners[0].owner != os.getpid():
-        _spawners.clear()  # the parent's
-    if not _spawners:
-        _spawners.append(Spawner())
+    if getpid() not in _spawners:
+        _spawners.clear()
+        _spawners[getpid()] = Spawner()
         atexit.register(close_spawner)
-    return _spawners[0]
+    return _spawners[getpid()]
 
 
 def close_spawner() -> None:
     """End the process, and whatever it has started; the next node starts another one."""
     atexit.unregister(close_spawner)
-    if _spawners and _spawners[0].owner == os.getpid():
-        _spawners.pop().close()
+    if getpid() in _spawners:
+        _spawners.pop(getpid()).close()
 
 
 class Server(ServerProcess):
@@ -186,13 +187,14 @@ class Server(ServerProcess):
             ("FUNCTION", "FLUSH"),
             ("CONFIG", "RESETSTAT"),
         ])  # fmt: skip
-        return not any(f"cmdstat_{name}" in asked for name in _CHANGES)
+        return not any(f"cmdstat_{name}" in asked for name in (*LASTING_COMMANDS, "config|set"))
 
 
 _MEMORY: Final = {"maxmemory": "0", "maxmemory-policy": "noeviction"}
-#: Commands whose effects a flush does not undo.
-_CHANGES: Final = (
-    "acl|deluser", "acl|load", "acl|setuser", "client|pause", "config|set", "debug", "replicaof", "shutdown", "slaveof",
+#: The beginnings of the names of commands whose effects neither a flush nor CONFIG SET undoes.
+LASTING_COMMANDS: Final = (
+    "acl|deluser", "acl|load", "acl|setuser", "client|pause", "debug", "failover", "replicaof", "shutdown", "slaveof",
+    "cluster|bumpepoch", "cluster|giveup", "cluster|set-config-epoch", "cluster|setvoters",
     "cluster|addslots", "cluster|delslots", "cluster|failover", "cluster|forget", "cluster|meet",
     "cluster|migrateslots", "cluster|replicate", "cluster|reset", "cluster|setslot", "module|load", "module|unload",
     "backup|start", "cluster|migration", "hotkeys|start", "ft.",

@@ -1,4 +1,4 @@
-"""Threads, locks and descriptors of the system, whatever a test suite has patched and whenever it did so.
+"""Threads, locks, descriptors and the process ID, whatever a test suite has patched and whenever it did so.
 
 gevent, pyfakefs and mocks change the standard modules, before or after this package is imported. The engine's own
 threads therefore use private copies of the built-in modules, and the socket class of C, which those tools leave alone.
@@ -8,18 +8,21 @@ from __future__ import annotations
 
 import _socket
 import socket
+import sys
 from collections.abc import Callable
+from importlib import import_module
 from importlib.machinery import BuiltinImporter
 from importlib.util import module_from_spec
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 
 def built_in(name: str) -> Any:
-    """A new copy of a module that is built into the interpreter."""
-    spec = BuiltinImporter.find_spec(name)
+    """A new copy of a standard module that is written in C."""
+    spec = BuiltinImporter.find_spec(name) or import_module(name).__spec__
     assert spec is not None
+    assert spec.loader is not None
     module = module_from_spec(spec)
-    BuiltinImporter.exec_module(module)
+    spec.loader.exec_module(module)
     return module
 
 
@@ -34,6 +37,8 @@ new_lock: Final = threads.allocate_lock
 new_reentrant_lock: Final[Callable[[], Any]] = vars(threads)["RLock"]
 thread_id: Final = threads.get_ident
 sleep: Final = time.sleep
+system_calls: Final = built_in("nt" if sys.platform == "win32" else "posix")
+getpid: Final[Callable[[], int]] = system_calls.getpid
 
 
 def start_thread(work: Callable[..., object], *arguments: object) -> Callable[[], object]:

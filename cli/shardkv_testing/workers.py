@@ -6,7 +6,6 @@ sends it, and reaches an engine through a port of 127.0.0.1. A connection begins
 
 from __future__ import annotations
 
-import os
 import secrets
 import socket
 import sys
@@ -22,7 +21,7 @@ from .listener import relay, shut_down
 from .options import words_of
 from .platforms import at_fork
 from .sockets import EngineSocket
-from .unpatched import Socket, accept, blocking, start_thread
+from .unpatched import Socket, accept, blocking, getpid, start_thread
 
 if TYPE_CHECKING:
     from .engine_host import EngineHost
@@ -53,7 +52,7 @@ def remote(host: EngineHost | RemoteEngine) -> RemoteEngine:
     secret = secrets.token_bytes(_SECRET_SIZE)
     _hosts[secret] = host
     options = {name: words_of({name: value})[1::2] for name, value in host.options.items()}  # they can be pickled
-    return RemoteEngine(_port_of(os.getpid()), secret, host.has_users, host.has_logins, host.seed, options)
+    return RemoteEngine(_port_of(getpid()), secret, host.has_users, host.has_logins, host.seed, options)
 
 
 def connect(host: EngineHost | RemoteEngine) -> socket.socket:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import faulthandler
 import gc
 import itertools
@@ -269,3 +270,24 @@ def test_a_thread_that_waits_for_its_turn_lets_the_collector_run():
     turns._lock = SimpleNamespace(acquire=acquire, release=lambda: None)
     turns.run(int)
     assert thresholds == [(False, False), (True, True), (False, False)]
+
+
+@pytest.mark.parametrize("error", [Alarm, KeyboardInterrupt])
+def test_a_time_limit_of_a_worker_thread_comes_after_its_request(server, midway, error):
+    def job():
+        worker = ctypes.c_ulong(threading.get_ident())
+        midway(lambda: ctypes.pythonapi.PyThreadState_SetAsyncExc(worker, ctypes.py_object(error)))
+        with pytest.raises(error):
+            server.client().eval(TWO_WRITES, 0)
+        return server.client().mget("first", "second")
+
+    with ThreadPoolExecutor(1) as threads:
+        assert threads.submit(job).result() == [b"1", b"2"]
+
+
+def test_a_worker_thread_gets_the_errors_of_its_work_and_cannot_enter_it_again():
+    turns = atomic.Turns(lambda: False)
+    with ThreadPoolExecutor(1) as threads:
+        with pytest.raises(OSError, match="busy with another request"):
+            threads.submit(turns.run, turns.run, int).result()
+        assert threads.submit(turns.run, lambda: turns.inside).result()

@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 import redis
@@ -228,3 +229,16 @@ def test_a_redirected_url_may_name_a_user(options: dict[str, str], login: str, p
 def test_a_star_import_leaves_out_the_clients_whose_library_is_missing():
     code = "import sys; sys.modules['valkey'] = None; from shardkv import *; print(Redis.__name__, 'Valkey' in dir())"
     assert subprocess.check_output([sys.executable, "-c", code], text=True) == "Redis False\n"
+
+
+@pytest.mark.parametrize("kind", [shardkv.Redis, shardkv.AsyncRedis, shardkv.Valkey])
+@pytest.mark.parametrize("spec", [None, redis.ConnectionPool(host="none")])
+def test_a_mock_may_be_the_pool(kind, spec):
+    pool = mock.MagicMock(spec=spec)
+    assert kind(connection_pool=pool).connection_pool is pool
+
+
+def test_a_pool_with_a_factory_of_connections_lends_its_settings():
+    pool = redis.ConnectionPool(decode_responses=True)
+    pool.connection_class = lambda **_: pytest.fail("a real connection")
+    assert shardkv.Redis(server=shardkv.InProcess(), connection_pool=pool).echo("a") == "a"

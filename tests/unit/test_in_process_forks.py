@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from unittest import mock
 
 import pytest
 import redis
@@ -111,3 +112,34 @@ if __name__ == "__main__":
 """)
     said = subprocess.check_output([sys.executable, "main.py"], cwd=tmp_path, text=True, timeout=120)
     assert said == "11 1 50000000 12\n"
+
+
+def test_an_engine_has_no_thread_during_a_fork():
+    """Python 3.13 warns of any thread that it finds after the hooks. Here the last hook counts them."""
+    code = """
+import os, sys, threading, time, shardkv
+client, counts, children = shardkv.client(), [], []
+os.register_at_fork(after_in_parent=lambda: counts.append(len(sys._current_frames())))
+worker = threading.Thread(target=client.ping)
+worker.start(), worker.join()
+reader, writer = os.pipe()
+for _ in range(3):
+    if not (child := os.fork()):
+        os.read(reader, 1)
+        os._exit(client.incr("a"))
+    children.append(child)
+os.write(writer, b"...")
+print(counts, sorted(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) for child in children))
+while len(sys._current_frames()) > 2:  # only a thread for the work of those that have relayed stays
+    time.sleep(0.01)
+"""
+    said = subprocess.check_output([sys.executable, "-c", code], text=True, timeout=120)
+    assert said == "[1, 1, 1] [1, 2, 3]\n"
+
+
+def test_a_patched_process_id_is_no_fork(client):
+    with mock.patch("os.getpid", return_value=1):
+        inside = shardkv.client()
+        assert client.incr("b") == inside.incr("b") == 1
+        assert in_fork(lambda: client.server.client().incr("b") == inside.server.client().incr("b") == 2)
+    assert client.incr("b") == inside.incr("b") == 3
