@@ -96,7 +96,8 @@ async def examine_one(address: Address, access: Access) -> Member:
         if own is None or not own.is_primary:
             raise Failure(f"{address} is not listed as a primary in CLUSTER NODES")
         bus_port, zone = own.bus_port or address.port + BUS_OFFSET, info.get("availability_zone", "")
-        return Member(own.id, Address(client.ip, address.port), bus_port, zone, await knows_voters(client))
+        place = Address(client.ip, address.port)
+        return Member(own.id, place, bus_port, zone, await knows_voters(client), has_epoch=bool(own.epoch))
 
 
 async def invite(first: Address, members: Sequence[Member], access: Access) -> None:

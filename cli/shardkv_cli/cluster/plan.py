@@ -56,6 +56,7 @@ class Member:
     bus_port: int
     zone: str = ""
     can_vote: bool = True  #: it can have a voter list, which Redis and releases before 0.5.0 cannot
+    has_epoch: bool = False  #: it has kept its config epoch through a soft reset
 
     @property
     def host(self) -> str:
@@ -159,8 +160,9 @@ class ClusterPlan:
         )
 
     def epochs(self) -> tuple[Step, ...]:
-        """Gives every node a unique epoch to avoid collisions. Only a lone node accepts one."""
-        lone = () if self.met else self.members
+        """Gives every node a unique epoch to avoid collisions. Only a lone node without an epoch accepts one.
+        The others resolve their collisions by themselves."""
+        lone = () if self.met else (member for member in self.members if not member.has_epoch)
         return tuple(Step(each, ("CLUSTER", "SET-CONFIG-EPOCH", str(number))) for number, each in enumerate(lone, 1))
 
     def meetings(self, members: Sequence[Member] = ()) -> tuple[Step, ...]:
