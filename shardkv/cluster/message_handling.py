@@ -63,7 +63,7 @@ from .liveness.watching import compare_with_voter
 from .membership.clones import receive_duplicate
 from .membership.discovery import found
 from .membership.given_up import compare_given_up, keep_out, receive_given_up
-from .membership.identity import check_own_records
+from .membership.identity import check_own_records, resume_voting
 from .membership.rollbacks import check_for_rollback
 from .migration.handover import read_outcome_from_pong, receive_outcome
 from .migration.slot_claims import learn_current_epoch, receive_slot_claims, receive_update, settle_collision
@@ -199,12 +199,18 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
         receive_leave(core, peer)
     if link < 0 and peer.links.inbound != link:
         core.add_inbound(peer, link)
-    learn_current_epoch(core, header)
-    if header.voters is not None and header.voters > core.view.voter_list:
-        adopt_list(core, header.voters)
+    _learn_epoch_and_voters(core, header)
     if header.primary is not None:
         elected_in = header.config_epoch if header.leader is None else header.leader.epoch
         core.promises.take_back(header.shard_id, peer.id, elected_in)
+
+
+def _learn_epoch_and_voters(core: Core, header: Header) -> None:
+    learn_current_epoch(core, header)
+    if core.view.voters_before_reset.ids:
+        resume_voting(core, header)
+    if header.voters is not None and header.voters > core.view.voter_list:
+        adopt_list(core, header.voters)
 
 
 def _record_announced(core: Core, peer: Peer, header: Header) -> None:
@@ -371,9 +377,7 @@ def _identify(core: Core, event: Received, header: Header) -> bool:
         core.log("verbose", f"Handshake with node {header.sender} completed.")
         peer.arrivals.last = core.now
         _record_announced(core, peer, header)
-        learn_current_epoch(core, header)
-        if header.voters is not None and header.voters > core.view.voter_list:
-            adopt_list(core, header.voters)  # Otherwise this node would dial all the nodes in the gossip at once.
+        _learn_epoch_and_voters(core, header)  # Without voters, this node would dial all nodes of the gossip at once.
         return True
     if about == header.sender:
         return True

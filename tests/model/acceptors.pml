@@ -10,7 +10,7 @@
 
    -DWITHOUT=n removes rule n. With -DOLD=t, the leader of term t runs a version before 0.9.0, which counts all nodes.
    With -DFORCE=1, an operator may replace the voters without their consent. -DLEASES=1 checks the lease, and
-   -DLEASES=0 the set. */
+   -DLEASES=0 the set. With -DFORGETS=1, CLUSTER RESET SOFT lets a voter keep its records, but not its voter list. */
 
 #define RULE(n)        (WITHOUT != n)
 #define BIT(n)         (1 << (n))
@@ -75,6 +75,7 @@ end:
   :: d_step { !(record[i] & DROPPED) && !(promised & BIT(i)) && MAY_ASK(1) ->
        exchange_lists(1); record[i] = record[i] | ACCEPTED; count(1) }
   :: d_step { list[i] = newest }
+  :: d_step { FORGETS -> list[i] = 0 }
 
   /* It tells its record to the node that changes the list, and then stores the sum of all that were told. */
   :: d_step { newest < CHANGES && !written -> list[i] = newest; read = read | BIT(i); gathered = gathered | record[i] }

@@ -6,6 +6,8 @@
 
    The model leaves out the comparison of disks after all members have restarted, and TAKEOVER. All three nodes are
    acceptors here; acceptors.pml lets them change.
+   -DRESET says what else a node loses with its data: 0 nothing, as in a restart or a soft reset; 1 its records and its
+   ID, as with a new disk or a hard reset; 2 only its records, which membership/identity.py prevents.
    -DWITHOUT=n removes rule n. `make model` sets the bounds, which are one write and up to three terms. */
 
 #define RULE(n)      (WITHOUT != n)
@@ -89,7 +91,7 @@ inline propose(members, unchecked) {
 
 #define IS_FREE(i)   (!RULE(5) || !promised[i] || term[promised[i] - 1].node == T.node)
 #define MAY_LEAD(i, c) (!RULE(3) || (memory[i].set & BIT(c)))
-#define IS_LEADER(i) (term[memory[i].ballot].node == i && term[memory[i].ballot].phase != OVER)
+#define IS_LEADER(i) (memory[i].ballot < TERMS && term[memory[i].ballot].node == i && term[memory[i].ballot].phase != OVER)
 
 /* Node i writes its record, and confirms the request that it has noted. The leader acts on a majority at once, because
    a late confirmation would only let it do less. */
@@ -166,11 +168,19 @@ end:
   od
 }
 
-/* A host restarts without its data, and keeps its promise. Its other step checks the guarantees. */
+/* Under a new ID a node has no vote, as if it had promised a ballot above all others. Under its old ID it would accept
+   any copy as the leader. */
+inline lose_records(i) {
+  memory[i].ballot = (RESET == 1 -> TERMS : 0); memory[i].set = (RESET == 1 -> 0 : 255); memory[i].version = 0;
+  assign(disk[i], memory[i]); promised[i] = 0
+}
+
+/* A host restarts or is reset, and so loses its data. Its other step checks the guarantees. */
 proctype host(byte i) {
 end:
   do
-  :: d_step { copies < 3 + NEW_COPIES -> resign(i); assign(memory[i], disk[i]); replace_copy(i) }
+  :: d_step { copies < 3 + NEW_COPIES -> resign(i); assign(memory[i], disk[i]); replace_copy(i);
+       if :: RESET -> lose_records(i) :: else fi }
   :: d_step {
        backers = 0; serving = 0;
        for (k : 0 .. 2) { backers = backers | (MAY_LEAD(k, copy[i]) -> BIT(k) : 0) }

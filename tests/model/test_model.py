@@ -27,11 +27,11 @@ def spin(tmp_path_factory):
     return program
 
 
-def check(spin, folder, *, terms=2, writes=1, changes=0, new_copies=0, without=0):
+def check(spin, folder, *, terms=2, writes=1, changes=0, new_copies=0, without=0, reset=0):
     """Return the report of the verifier. ``changes`` counts those of the set after a leader's first, and ``new_copies``
     the restarts and full syncs."""
     bounds = {"TERMS": terms, "WRITES": writes, "CHANGES": changes, "NEW_COPIES": new_copies, "WITHOUT": without}
-    return verify(spin, folder, "quorum.pml", bounds)
+    return verify(spin, folder, "quorum.pml", bounds | {"RESET": reset})
 
 
 def check_handover(spin, folder, **changes):
@@ -64,6 +64,14 @@ def assert_holds(report, bounds):
 @pytest.mark.parametrize("rule", [1, 2, 3, 4, 5])
 def test_each_rule_is_needed(spin, tmp_path, rule):
     assert "assertion violated" in check(spin, tmp_path, changes=1, new_copies=int(rule == 4), without=rule)
+
+
+def test_a_voter_may_lose_its_records_together_with_its_id(spin, tmp_path):
+    assert_holds(check(spin, tmp_path, changes=1, new_copies=1, reset=1), "a new ID")
+
+
+def test_a_voter_must_keep_its_records_for_as_long_as_its_id(spin, tmp_path):
+    assert "assertion violated" in check(spin, tmp_path, changes=1, new_copies=1, reset=2)
 
 
 @pytest.mark.parametrize("bounds", [{}, {"OFFERS": 3, "RESTARTS": 0, "LATE_HEADERS": 0}], ids=str)
@@ -102,7 +110,8 @@ CHANGES = {
 
 
 def check_acceptors(spin, folder, change, **bounds):
-    return verify(spin, folder, "acceptors.pml", {"WITHOUT": 0, "OLD": 2, "FORCE": 0} | CHANGES[change] | bounds)
+    defaults = {"WITHOUT": 0, "OLD": 2, "FORCE": 0, "FORGETS": 0}
+    return verify(spin, folder, "acceptors.pml", defaults | CHANGES[change] | bounds)
 
 
 @pytest.mark.parametrize("leases", [0, 1])
@@ -119,3 +128,7 @@ def test_a_change_of_acceptors_needs_each_rule_and_the_consent_of_the_voters(spi
     assert "assertion violated" in check_acceptors(
         spin, tmp_path, "in a rollback" if "OLD" in bounds else "replacing the only voter", LEASES=0, **bounds
     )
+
+
+def test_a_voter_must_keep_its_voter_list_for_as_long_as_its_id(spin, tmp_path):
+    assert "assertion violated" in check_acceptors(spin, tmp_path, "replacing the only voter", LEASES=1, FORGETS=1)

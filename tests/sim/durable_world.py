@@ -320,6 +320,12 @@ class DurableWorld(Cluster):
         self._discard_copy(host)
         return True
 
+    def lose_keys(self, name: str) -> None:
+        """CLUSTER RESET empties a replica."""
+        self._discard_copy(self.hosts[name])
+        store = self.stores[name]
+        store.disk, store.logged_at, store.is_discarded = [], 0.0, False
+
     def _discard_copy(self, host: Host) -> None:
         store = self.stores[host.name]
         self._renew(store)

@@ -25,7 +25,7 @@ from shardkv.cluster.orders import (
     SetVoters,
 )
 from shardkv.cluster.phases import Phase
-from shardkv.cluster.topology import leaders
+from shardkv.cluster.topology import leaders, nodesconf
 from shardkv.cluster.voters.records import NO_LIST
 from shardkv.resp.replies import OK
 from tests.sim.conftest import NODE_TIMEOUT
@@ -56,6 +56,16 @@ class World(MigratingWorld):
         self.crash(name)
         self.hosts[name].disk, self.stores[name].disk = snapshot
         self.restart(name)
+
+    def reset(self, name, *, hard=False):
+        assert self.order(name, ResetNode(hard, empty=True)) == OK
+        self.lose_keys(name)
+
+    def attach(self, name):
+        """Introduce a node to n0, and make it a replica as soon as that is possible."""
+        self.meet(name, "n0")
+        order = Replicate(self.id("n0"), empty=True)
+        self.until(lambda: self.order(name, order) == OK, 5, f"{name} joins", every=0.001)
 
     def await_service(self):
         self.until(lambda: self.serving(0), 10 * NODE_TIMEOUT, "the shard serves")
@@ -122,9 +132,36 @@ def _elect_without_the_primary(world, forget):
 
 def a_voter_is_reset(seed):
     world = World(seed, replicas=1)
-    _elect_without_the_primary(
-        world, lambda: (world.order("n2", ResetNode(hard=False, empty=True)), world.meet("n2", "n1"))
-    )
+    _elect_without_the_primary(world, lambda: (world.reset("n2"), world.meet("n2", "n1")))
+
+
+def a_voter_is_reset_twice_and_restarts(seed):
+    world = World(seed, replicas=1)
+
+    def forget():
+        for _ in range(2):
+            world.reset("n2")
+            world.wait(0.5)
+            world.crash("n2")
+            world.hosts["n2"].disk = nodesconf.load(nodesconf.dump(world.hosts["n2"].disk))
+            world.restart("n2")
+
+    _elect_without_the_primary(world, forget)
+
+
+def a_voter_is_reset_and_meets_a_node_with_an_older_voter_list(seed):
+    world = World(seed, nodes=5, replicas=1)
+    world.partition(["n1"], ["n0", "n2", "n3", "n4"])
+    voters = tuple(sorted(map(world.id, ("n0", "n2", "n3", "n4"))))
+    assert world.order("n0", SetVoters(voters)) == OK
+    world.until(lambda: world.view("n2").voter_list.ids == voters, 10 * NODE_TIMEOUT, "the voters change")
+    world.reset("n2")
+    world.heal()
+    world.partition(["n1", "n2"], ["n0", "n3", "n4"])
+    world.meet("n2", "n1")
+    world.wait(6 * NODE_TIMEOUT)
+    assert [world.view(name).voter_list.ids for name in ("n1", "n2")] == [voters] * 2
+    assert world.view("n1").me.is_replica
 
 
 def a_voter_has_its_disk_from_before_it_joined(seed):
@@ -278,7 +315,9 @@ RULES = {
     a_candidate_discards_its_copy: (machine, "end_copy", None),
     a_snapshot_arrives_just_after_the_election: (machine, "why_keep_copy", ""),
     a_snapshot_of_an_earlier_term_arrives: (machine, "why_keep_copy", ""),
-    a_voter_is_reset: (administration, "keeps_records", False),
+    a_voter_is_reset: (administration, "keep_records", None),
+    a_voter_is_reset_twice_and_restarts: (administration, "keep_records", None),
+    a_voter_is_reset_and_meets_a_node_with_an_older_voter_list: (message_handling, "resume_voting", None),
     a_voter_has_its_disk_from_before_it_joined: (message_handling, "check_own_records", None),
     a_primary_has_keys_without_a_position: (comparison, "_outranks", True),
     a_replaced_primary_returns_after_its_successor_has_left: (leaders, "_learn_of_forgotten_successor", None),
@@ -325,6 +364,24 @@ def test_a_new_copy_id_ends_the_term_and_the_won_comparison_of_the_old_copy(seed
     assert (core.leadership.term, core.comparison.won) == (0, None)
 
 
+@pytest.mark.parametrize("quorum", [True, False])
+@pytest.mark.parametrize("pause", [0, 2 * NODE_TIMEOUT, None], ids=["in haste", "in turn", "together"])
+def test_the_cluster_keeps_its_voters_when_both_replicas_are_reset_and_join_again(seed, pause, quorum):
+    world = World(seed, quorum=quorum)
+    value, voters = world.acknowledge_a_write(), world.view("n0").voter_list.ids
+    for names in [["n1", "n2"]] if pause is None else [["n1"], ["n2"]]:
+        for name in names:
+            world.reset(name)
+        for name in names:
+            world.attach(name)
+        world.wait(pause or 0)
+    world.await_service()
+    assert voters == world.view("n0").voter_list.ids == tuple(sorted(map(world.id, world.hosts)))
+    world.crash("n0")
+    world.await_service()
+    assert value in world.final(0)
+
+
 def test_a_soft_reset_keeps_the_id_of_a_node_without_a_vote(seed):
     world = World(seed, nodes=4, replicas=3)
     before = world.id("n3")
@@ -342,14 +399,32 @@ def test_resync_overrules_both_checks_of_a_snapshot(seed):
     assert world._begin_full_sync(world.hosts["n1"], foreign)
 
 
-def test_a_node_that_records_in_sync_sets_without_being_a_listed_voter_loses_its_id_in_a_reset(seed):
+def test_a_node_that_records_in_sync_sets_without_being_a_listed_voter_keeps_them_for_as_long_as_its_id(seed):
     world = MigratingWorld(3, seed, node_timeout=NODE_TIMEOUT)
     world.form_shards(1, 2)
     world.until(lambda: world.machine("n0").copies_in_sync > 1, 10, "there is an in-sync set")
     world.wait(1)
-    before = world.view("n2").myself
+    before = world.view("n2")
     assert world.order("n2", ResetNode(hard=False, empty=True)) == OK
-    assert world.view("n2").myself != before
+    assert (world.view("n2").myself, world.view("n2").in_sync) == (before.myself, before.in_sync)
+    assert world.order("n2", ResetNode(hard=True, empty=True)) == OK
+    assert world.view("n2").myself != before.myself
+    assert not world.view("n2").in_sync
+
+
+def test_voters_that_are_all_reset_form_a_new_cluster_and_do_not_pile_up_records(seed):
+    world = World(seed)
+    for _ in range(3):
+        for name in world.hosts:
+            world.reset(name)
+        assert world.order("n0", AddSlots(((0, 16383),))) == OK
+        for name in ("n1", "n2"):
+            world.attach(name)
+        world.wait(1)
+        give_voters(world, "n0", "n1", "n2")
+        value = world.acknowledge_a_write()
+    assert value in world.final(0)
+    assert all(len(world.view(name).in_sync) <= 2 for name in world.hosts)
 
 
 def test_a_voter_with_slots_on_a_disk_from_before_it_joined_stops_serving(seed):

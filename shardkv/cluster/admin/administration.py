@@ -18,7 +18,7 @@ from ..failover.manual_failover import fail_over
 from ..failover.resignation import resign
 from ..liveness.gossip import ban, lift_bans
 from ..membership.given_up import give_up
-from ..membership.identity import keeps_records, take_new_id
+from ..membership.identity import has_records, keep_records, take_new_id
 from ..migration.handover import doubt_slots, give_slots, keep_slot, offer_slots, withdraw_slots
 from ..migration.losses import follow_if_emptied, keep
 from ..migration.slot_claims import announce, announce_soon, bump_without_consensus
@@ -121,10 +121,9 @@ def _replicate(core: Core, order: Replicate) -> Reply:
 
 
 def _reset(core: Core, order: ResetNode) -> Reply:
-    me = core.view.me
+    before, me = core.view, core.view.me
     if me.is_primary and not order.empty:
         raise ReplyError("ERR CLUSTER RESET can't be called with master nodes containing keys")
-    needs_new_id = order.hard or keeps_records(core.view) or core.view.is_given_up
     if me.is_replica:
         core.follow(None)
     # Its data will diverge from its former shard's, so it needs a new shard id.
@@ -138,10 +137,12 @@ def _reset(core: Core, order: ResetNode) -> Reply:
     if order.hard:
         core.set_view(core.view.amend(me.id, config_epoch=0).but(current_epoch=0, last_vote_epoch=0), is_reset=True)
         core.election.forget_votes()
-    if needs_new_id:
+    core.set_view(core.view.but(leaders={}, open_votes={}).with_first_leaders())
+    if order.hard or before.is_given_up:
         take_new_id(core)
         core.log("notice", f"Node {'hard' if order.hard else 'soft'} reset, now I'm {core.view.myself}")
-    core.set_view(core.view.but(leaders={}, open_votes={}).with_first_leaders())
+    elif has_records(before):
+        keep_records(core, before)
     return OK
 
 

@@ -1,7 +1,11 @@
-"""Ends a node's ID when the node has lost the records that the ID stands for.
+"""Keeps a node's ID together with the records that the ID stands for.
 
-Other nodes count on a voter to remember its votes, its leases and the in-sync sets. One that has forgotten them could
-elect a stale copy. Under a new ID it has no vote, until a change of voters gives it one together with the records.
+Other nodes count on a voter to remember its votes, its leases, the in-sync sets and its voter list. One that has
+forgotten them could elect a stale copy (``tests/model/quorum.pml``). So the ID and the records end together:
+
+- CLUSTER RESET SOFT keeps both. The node is then like a voter that was away, and votes again as soon as it is back.
+- After CLUSTER RESET HARD, or with a disk from before it joined, the node has neither. Under its new ID it has no vote,
+  until a change of voters gives it one together with the records.
 """
 
 from __future__ import annotations
@@ -10,26 +14,55 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Header
-from ..topology.nodes import HANDSHAKE
+from ..topology.nodes import ALL_SLOTS, HANDSHAKE
 from ..topology.view import ClusterView
+from ..voters.changes import adopt_list
+from ..voters.records import NO_LIST
 from .given_up import record_given_up
 
 if TYPE_CHECKING:
     from ..core import Core
 
 
-def keeps_records(view: ClusterView) -> bool:
+def has_records(view: ClusterView) -> bool:
     """Whether other nodes may rely on this one's records. During a change of voters, any node may be the next one."""
     may_accept = view.is_acceptor or not view.voter_list.step
-    has_sets = len(view.nodes) > 1 and any(noted.copies for noted in view.in_sync.values())
-    return view.myself in view.voter_list.ids or (may_accept and has_sets)
+    has_sets = any(noted.copies for noted in view.in_sync.values())
+    return view.myself in (*view.voter_list.ids, *view.voters_before_reset.ids) or (may_accept and has_sets)
+
+
+def keep_records(core: Core, before: ClusterView) -> None:
+    """Give a node that was reset the records that it had before. The voter list is put aside, because with it the node
+    could not be part of another cluster."""
+    if before.assigned == ALL_SLOTS:  # The node knew all shards, so any other records are left from an earlier reset.
+        before = before.without_unknown_shards()
+    view = core.view.but(
+        in_sync=before.in_sync,
+        holders=before.holders,
+        open_votes=before.open_votes,
+        leaders={**before.leaders, **core.view.leaders},
+        voters_before_reset=max(before.voter_list, before.voters_before_reset),
+    )
+    core.set_view(view)
+
+
+def resume_voting(core: Core, header: Header) -> None:
+    """Take the voter list from before a reset back, once another node counts on this one's vote. That node's own list
+    may be older."""
+    view, earlier = core.view, core.view.voters_before_reset
+    if header.voters is None or view.myself not in header.voters.ids:
+        return
+    core.set_view(view.but(voters_before_reset=NO_LIST))
+    is_same_cluster = header.shard_id in view.leaders
+    if is_same_cluster and earlier > max(header.voters, view.voter_list):
+        adopt_list(core, earlier)
 
 
 def take_new_id(core: Core) -> None:
     """Give a node without peers or slots a new ID and a new shard."""
     fresh = replace(core.view.me, id=core.new_id(), shard_id=core.new_id())
-    alone = core.view.but(myself=fresh.id, nodes={fresh.id: fresh}, leaders={})
-    core.set_view(alone.with_first_leaders(), is_reset=True)
+    alone = core.view.but(myself=fresh.id, nodes={fresh.id: fresh}, leaders={}, voters_before_reset=NO_LIST)
+    core.set_view(alone.without_unknown_shards().with_first_leaders(), is_reset=True)
 
 
 def check_own_records(core: Core, header: Header) -> None:
@@ -39,7 +72,7 @@ def check_own_records(core: Core, header: Header) -> None:
     view, me, voters = core.view, core.view.me, header.voters
     if voters is None or voters.epoch <= view.current_epoch:
         return
-    is_named = me.id in voters.ids and not core.peers
+    is_named = me.id in voters.ids and not core.peers and me.id not in view.voters_before_reset.ids
     is_later = header.shard_id == me.shard_id and header.config_epoch > me.config_epoch
     is_outdated = is_later and me.slots and not view.voter_list.ids  # A node with voters was split off on purpose.
     # An unfinished handshake may mean that a node is joining just now, but that explains no later election.

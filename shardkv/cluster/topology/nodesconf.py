@@ -9,6 +9,7 @@ of shardkv's own follow if they are not empty:
 - ``voters epoch,step/ID/ID``, ``acceptors N``, ``leaseHolders SHARD:epoch,ID;SHARD...`` and ``longestLeaseMs N``
 - ``leader:SHARD:ID epoch`` and ``openVote:SHARD epoch``, once for each shard
 - ``givenUp:ID 1``, once for each such node
+- ``votersBeforeReset:epoch,step/ID/ID acceptors``
 - ``newborn 1``
 
 Redis skips the vars that it does not know. shardkv skips an unknown var only if its value is a number. So versions
@@ -65,6 +66,7 @@ _UNCERTAIN = "uncertainSlots:"
 _LEADER = "leader"
 _OPEN_VOTE = "openVote"
 _GIVEN_UP = "givenUp"
+_BEFORE_RESET = "votersBeforeReset:"
 
 
 class NodesConfFault(Exception):
@@ -96,7 +98,7 @@ def dump(view: ClusterView, liveness: Mapping[NodeId, Liveness] | None = None) -
             f" {_IN_SYNC} {';'.join(f'{shard}:{_noted_text(noted)}' for shard, noted in view.in_sync.items())}"
         )
     if view.voter_list.ids:
-        extra_vars += f" {_VOTERS} {view.voter_list.epoch},{view.voter_list.step}/{'/'.join(view.voter_list.ids)}"
+        extra_vars += f" {_VOTERS} {_voters_text(view.voter_list)}"
     extra_vars += f" {_ACCEPTORS} {view.voter_list.acceptors}" if view.voter_list.acceptors else ""
     if view.holders:
         holders = (f"{shard}:{holder.epoch},{holder.node}" for shard, holder in view.holders.items())
@@ -106,6 +108,8 @@ def dump(view: ClusterView, liveness: Mapping[NodeId, Liveness] | None = None) -
     extra_vars += "".join(f" {_OPEN_VOTE}:{shard} {epoch}" for shard, epoch in view.open_votes.items())
     extra_vars += f" {_UNCERTAIN}{_ranges_text(view.uncertain)} 1" if view.uncertain else ""
     extra_vars += "".join(f" {_GIVEN_UP}:{node} 1" for node in sorted(view.given_up))
+    if view.voters_before_reset.ids:
+        extra_vars += f" {_BEFORE_RESET}{_voters_text(view.voters_before_reset)} {view.voters_before_reset.acceptors}"
     extra_vars += f" {_NEWBORN} 1" if view.newborn else ""
     lines.append(f"vars currentEpoch {view.current_epoch} lastVoteEpoch {view.last_vote_epoch}{extra_vars}")
     return "\n".join(lines) + "\n"
@@ -113,6 +117,10 @@ def dump(view: ClusterView, liveness: Mapping[NodeId, Liveness] | None = None) -
 
 def _ranges_text(slots: int) -> str:
     return ",".join(f"{first}-{last}" for first, last in ranges_of(slots))
+
+
+def _voters_text(voters: VoterList) -> str:
+    return f"{voters.epoch},{voters.step}/{'/'.join(voters.ids)}"
 
 
 def _noted_text(noted: InSync) -> str:
@@ -190,6 +198,7 @@ class _Reader:
         self.newborn = False
         self.in_sync: dict[str, InSync] = {}
         self.voter_list = NO_LIST
+        self.voters_before_reset = NO_LIST
         self.holders: dict[str, Holder] = {}
 
     def take(self, line: str) -> None:
@@ -253,6 +262,10 @@ class _Reader:
             raise ValueError("vars lack currentEpoch or lastVoteEpoch")
         if voters:
             self.voter_list = _voter_list(voters, self.epochs.get(_ACCEPTORS, 0), self.epochs["currentEpoch"])
+        for name, acceptors in self.epochs.items():
+            if name.startswith(_BEFORE_RESET):
+                text = name.removeprefix(_BEFORE_RESET)
+                self.voters_before_reset = _voter_list(text, acceptors, self.epochs["currentEpoch"])
 
     def view(self) -> ClusterView:
         """The view built from all lines."""
@@ -302,6 +315,7 @@ class _Reader:
             newborn=self.newborn,
             in_sync=self.in_sync,
             voter_list=self.voter_list,
+            voters_before_reset=self.voters_before_reset,
             holders=self.holders,
             longest_lease_ms=self.epochs.get(_LONGEST_LEASE, 0),
             uncertain=_parse_slots(uncertain.removeprefix(_UNCERTAIN)),

@@ -64,7 +64,8 @@ class ClusterView:
     - ``open_votes``: the epoch of this node's last vote in each shard, until it knows a leader as late as that.
     - ``given_up``: the nodes that must never join again (``given_up.py``).
     - ``longest_lease_ms``: the length of the longest lease that this node has promised (``promises.py``).
-    - ``voter_list``, ``holders``: who counts for a majority, and whom this node last backed in each shard."""
+    - ``voter_list``, ``holders``: who counts for a majority, and whom this node last backed in each shard.
+    - ``voters_before_reset``: the voter list that a soft reset has put aside (``identity.py``)."""
 
     myself: NodeId
     nodes: Mapping[NodeId, Node]
@@ -89,6 +90,7 @@ class ClusterView:
     leaders: Mapping[str, Leader] = field(default_factory=dict)
     open_votes: Mapping[str, int] = field(default_factory=dict)
     given_up: frozenset[NodeId] = frozenset()
+    voters_before_reset: VoterList = NO_LIST
 
     @classmethod
     def alone(cls, node: Node) -> ClusterView:
@@ -303,20 +305,27 @@ class ClusterView:
             for node in self.nodes.values()
             if node.id not in leaving
         }
-        shards = {node.shard_id for node in nodes.values()}
-        # A record can be ahead of the news of its shard, so the end of a handshake must not remove it.
-        is_member_leaving = any(not self.nodes[node].flags & HANDSHAKE for node in leaving if node in self.nodes)
         owners = {(node.shard_id, node.id) for node in map(self.nodes.get, leaving) if node is not None and node.slots}
-        leaders = {shard: leader for shard, leader in self.leaders.items() if (shard, leader.node) not in owners}
-        return self.but(
+        view = self.but(
             nodes=nodes,
-            leaders=_of_shards(leaders, shards),
-            open_votes=_of_shards(self.open_votes, shards),
+            leaders={shard: leader for shard, leader in self.leaders.items() if (shard, leader.node) not in owners},
             migrating={slot: node for slot, node in self.migrating.items() if node not in leaving},
             importing={slot: node for slot, node in self.importing.items() if node not in leaving},
             taken={node: slots for node, slots in self.taken.items() if node not in leaving},
-            in_sync=_of_shards(self.in_sync, shards) if self.in_sync and is_member_leaving else self.in_sync,
             holders={shard: holder for shard, holder in self.holders.items() if holder.node not in leaving},
+        )
+        # A record can be ahead of the news of its shard, so the end of a handshake must not remove it.
+        is_member_leaving = any(not self.nodes[node].flags & HANDSHAKE for node in leaving if node in self.nodes)
+        return view.without_unknown_shards() if is_member_leaving else view
+
+    def without_unknown_shards(self) -> ClusterView:
+        """Without the records about shards of which no node is known."""
+        shards = {node.shard_id for node in self.nodes.values()}
+        return self.but(
+            leaders=_of_shards(self.leaders, shards),
+            open_votes=_of_shards(self.open_votes, shards),
+            in_sync=_of_shards(self.in_sync, shards) if self.in_sync else self.in_sync,
+            holders={shard: each for shard, each in self.holders.items() if shard in shards or each.node in self.nodes},
         )
 
     def led_by(self, shard: str, leader: Leader) -> ClusterView:
@@ -441,6 +450,8 @@ class ClusterView:
         if self.migrating != other.migrating or self.importing != other.importing or self.myself != other.myself:
             return True
         if (self.taken, self.offers, self.longest_lease_ms) != (other.taken, other.offers, other.longest_lease_ms):
+            return True
+        if self.voters_before_reset != other.voters_before_reset:
             return True
         if self.strays | self.disowned != other.strays | other.disowned or self.given_up != other.given_up:
             return True

@@ -219,12 +219,6 @@ class LivingWorld(MigratingWorld):
         if has_lost_writes and host.disk.me.is_primary:
             self._excuse_what_it_lacks(host.name)
 
-    def lose_keys(self, name):
-        """CLUSTER RESET empties a replica."""
-        self._discard_copy(self.hosts[name])
-        store = self.stores[name]
-        store.disk, store.logged_at, store.is_discarded = [], 0.0, False
-
     def send_snapshot(self, name, seconds):
         """A replica falls out of its primary's backlog. The end of the snapshot arrives after this time, or just as the
         replica votes or asks for votes, whatever has happened to the primary by then."""
