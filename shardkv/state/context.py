@@ -170,6 +170,17 @@ class Context(Call):
 
     # ---- writing
 
+    def lookup_any(self, key: bytes) -> Value | None:
+        """``glance`` for a writing command that does not read the value. It counts as a use of the key."""
+        value = self.glance(key)
+        if value is not None:
+            db = self.db
+            slot = key_slot(key)
+            db.access[slot] = db.clock
+            if db.usage is not None and db.usage.counts_reads:
+                db.usage.used(slot, key)
+        return value
+
     def lookup_write(self, key: bytes, kind: type[V]) -> V | None:
         """The value of a type for a writing command that makes no key, or None. Raises WrongType."""
         value = self.peek(key)

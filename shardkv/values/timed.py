@@ -6,7 +6,7 @@ A compact collection has the time at the end of each row. A large one has ``Dead
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, Self, cast
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, Self, cast
 
 from ..extensions import SharedField
 from .buckets import Elements
@@ -18,6 +18,9 @@ if TYPE_CHECKING:
     from random import Random
 
     from .heap import Movable
+
+#: The latest time that Redis's files can hold for a field, in Unix milliseconds. It is in the year 10889.
+LATEST_STORED: Final = (1 << 48) - 1
 
 
 class Wording(NamedTuple):

@@ -37,6 +37,11 @@ def read_hash(ctx: Context, name: bytes, fields: Sequence[bytes] | None = None) 
     return held
 
 
+def unexpired(ctx: Context, name: bytes, held: HashValue | None, fields: Sequence[bytes]) -> HashValue | None:
+    """What ``find_hash`` returns, for a hash that the command has looked up already."""
+    return without_expired(ctx, name, held, fields) if held is not None and held.timed else held
+
+
 def find_hash(ctx: Context, name: bytes, fields: Sequence[bytes] | None = None) -> HashValue | None:
     """Like ``read_hash``, for a write command that does not create the key."""
     held = ctx.lookup_write(name, HashValue)

@@ -17,11 +17,11 @@ from ...resp.numbers import parse_int
 from ...state.context import Context
 from ...state.keys.expiration import note_expiry
 from ...values.hashes import HashValue
-from ...values.timed import TimedCollection, Wording
-from .expired_fields import find_hash, forget_if_empty, touch_fields, without_expired
+from ...values.timed import LATEST_STORED, TimedCollection, Wording
+from .expired_fields import forget_if_empty, touch_fields, unexpired, without_expired
 from .field_options import read_fields
 
-#: The maximum expiration time of a field, in Unix milliseconds.
+#: The latest expiration time that a client may give a field, in Unix milliseconds.
 LATEST: Final = (1 << 46) - 1
 
 _NO_FIELD: Final = -2
@@ -43,21 +43,23 @@ _N: Final = "O(N) for N fields"
 
 
 def field_time(ctx: Context, word: bytes, *, seconds: bool, relative: bool) -> int:
-    """Parse an expiration argument into Unix milliseconds. Raises ReplyError."""
+    """Parse an expiration argument into Unix milliseconds. Raises ReplyError. Valkey accepts any time, so one from an
+    AOF or a primary is stored as far as it can be."""
     number = parse_int(word)
     if number < 0:
         raise ReplyError("ERR invalid expire time, must be >= 0")
     base = ctx.now if relative else 0
     if seconds:
         number *= 1000
-    if number > LATEST - base:
+    if number > LATEST - base and not ctx.applying_stream:
         raise ReplyError(f"ERR invalid expire time in '{ctx.command.name}' command")
-    return base + number
+    return min(base + number, LATEST_STORED)
 
 
-def field_names(words: list[bytes], at: int, wording: Wording = HashValue.wording) -> list[bytes]:
-    """The names in ``FIELDS numfields field [field ...]``, from ``at`` to the end of the request. Raises ReplyError."""
-    if at >= len(words) or words[at].upper() != wording.keyword:
+def field_names(ctx: Context, words: list[bytes], at: int, wording: Wording = HashValue.wording) -> list[bytes]:
+    """The names in ``FIELDS numfields field [field ...]``, from ``at`` to the end of the request. Raises ReplyError.
+    Valkey accepts any word in place of FIELDS, and passes it on."""
+    if at >= len(words) or (words[at].upper() != wording.keyword and not ctx.applying_stream):
         raise ReplyError(f"ERR Mandatory argument {wording.noun.upper()} is missing or not at the right position")
     try:
         count = parse_int(words[at + 1]) if at + 1 < len(words) else 0
@@ -145,10 +147,10 @@ def hpexpireat(ctx: Context, words: list[bytes]) -> list[int]:
 def _expire(ctx: Context, words: list[bytes], *, seconds: bool, relative: bool) -> list[int]:
     name = words[1]
     # Check the type first. Expired fields are deleted only after all arguments are validated.
-    ctx.lookup_write(name, HashValue)
+    held = ctx.lookup_write(name, HashValue)
     at = field_time(ctx, words[2], seconds=seconds, relative=relative)
     fields, condition = fields_and_condition(words[3:], HashValue.wording)
-    held = find_hash(ctx, name, fields)
+    held = unexpired(ctx, name, held, fields)
     if held is None:
         return [_NO_FIELD] * len(fields)
     return set_times(ctx, name, held, fields, at, condition)
@@ -239,9 +241,9 @@ def _allowed(condition: bytes, old: int | None, new: int) -> bool:
 def hpersist(ctx: Context, words: list[bytes]) -> list[int]:
     """Removes the expiration time of hash fields."""
     name = words[1]
-    ctx.lookup_write(name, HashValue)
-    fields = field_names(words, 2)
-    held = find_hash(ctx, name, fields)
+    held = ctx.lookup_write(name, HashValue)
+    fields = field_names(ctx, words, 2)
+    held = unexpired(ctx, name, held, fields)
     if held is None:
         return [_NO_FIELD] * len(fields)
     answers: list[int] = []
@@ -287,7 +289,7 @@ def _times(ctx: Context, words: list[bytes]) -> list[int]:
     """Unix milliseconds, or -1 or -2, of the fields of a request."""
     name = words[1]
     held = ctx.read(name, HashValue)
-    fields = field_names(words, 2)
+    fields = field_names(ctx, words, 2)
     if held is not None:
         held = without_expired(ctx, name, held, fields)
     if held is None:

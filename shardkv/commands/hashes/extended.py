@@ -13,7 +13,7 @@ from ...state.context import Context
 from ...state.keys.expiration import note_expiry
 from ...values.hashes import HashValue
 from ..strings.options import TIMES
-from .expired_fields import find_hash, forget_if_empty, touch_fields
+from .expired_fields import find_hash, forget_if_empty, touch_fields, unexpired
 from .expiry import FIELDS, field_names, field_time, set_times
 from .field_options import read_fields
 
@@ -47,11 +47,11 @@ class _Options:
     def _take(self, token: bytes, rest: Iterator[bytes]) -> bool:
         bare = "KEEPTTL" if self._sets else "PERSIST"
         if token in _WITH_NUMBER or token == bare.encode():
-            self.expiry = _only(self.expiry, token, f"EX, PX, EXAT, PXAT or {bare}")
+            self.expiry, self.at = self._only(self.expiry, token, f"EX, PX, EXAT, PXAT or {bare}"), None
         elif self._sets and token in (b"FNX", b"FXX"):
-            self.field_condition = _only(self.field_condition, token, "FXX or FNX")
+            self.field_condition = self._only(self.field_condition, token, "FXX or FNX")
         elif self._sets and token in (b"NX", b"XX"):
-            self.key_condition = _only(self.key_condition, token, "XX or NX")
+            self.key_condition = self._only(self.key_condition, token, "XX or NX")
         else:
             return False
         if token in _WITH_NUMBER:
@@ -61,11 +61,11 @@ class _Options:
             self.at = field_time(self._ctx, word, seconds=token in _SECONDS, relative=token in _RELATIVE)
         return True
 
-
-def _only(before: bytes, token: bytes, choices: str) -> bytes:
-    if before:
-        raise ReplyError(f"ERR Only one of {choices} arguments can be specified")
-    return token
+    def _only(self, before: bytes, token: bytes, choices: str) -> bytes:
+        """Valkey accepts a repeated option, so in an AOF or from a primary the last one counts."""
+        if before and not self._ctx.applying_stream:
+            raise ReplyError(f"ERR Only one of {choices} arguments can be specified")
+        return token
 
 
 @command(
@@ -81,9 +81,9 @@ def _only(before: bytes, token: bytes, choices: str) -> bytes:
 def hgetdel(ctx: Context, words: list[bytes]) -> list[bytes | None]:
     """Returns the values of fields of a hash and deletes the fields."""
     name = words[1]
-    ctx.lookup_write(name, HashValue)
-    fields = field_names(words, 2)
-    held = find_hash(ctx, name, fields)
+    held = ctx.lookup_write(name, HashValue)
+    fields = field_names(ctx, words, 2)
+    held = unexpired(ctx, name, held, fields)
     if held is None:
         return [None] * len(fields)
     answers: list[bytes | None] = []
@@ -115,10 +115,10 @@ def hgetdel(ctx: Context, words: list[bytes]) -> list[bytes | None]:
 def hgetex(ctx: Context, words: list[bytes]) -> list[bytes | None]:
     """Returns the values of fields of a hash and sets or clears their expiry times."""
     name = words[1]
-    ctx.lookup_write(name, HashValue)
+    held = ctx.lookup_write(name, HashValue)
     options = _Options(ctx, words, sets=False)
     fields, at = options.words, options.at
-    held = find_hash(ctx, name, fields)
+    held = unexpired(ctx, name, held, fields)
     if held is None:
         return [None] * len(fields)
     answers = held.get_many(fields)

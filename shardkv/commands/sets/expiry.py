@@ -87,7 +87,7 @@ def spersist(ctx: Context, words: list[bytes]) -> list[int]:
     """Removes the expiration time of set members."""
     name = words[1]
     held = ctx.lookup_write(name, SetValue)
-    members = field_names(words, 2, TimedSet.wording)
+    members = field_names(ctx, words, 2, TimedSet.wording)
     held = _unexpired(ctx, name, held, members)
     if type(held) is not TimedSet:
         return _times(held, members)
@@ -217,7 +217,7 @@ def spexpiretime(ctx: Context, words: list[bytes]) -> list[int]:
 
 def _read_times(ctx: Context, words: list[bytes]) -> list[int]:
     held = ctx.read(words[1], SetValue)
-    members = field_names(words, 2, TimedSet.wording)
+    members = field_names(ctx, words, 2, TimedSet.wording)
     return _times(_unexpired(ctx, words[1], held, members), members)
 
 

@@ -80,12 +80,12 @@ def msetex(ctx: Context, words: list[bytes]) -> int:
     end = 2 + 2 * count
     if end > len(words):
         raise ReplyError("ERR wrong number of key-value pairs")
-    options = read_options(words, end, MSETEX_OPTIONS)
+    options = read_options(ctx, words, end, MSETEX_OPTIONS)
     at = options.expires_at(ctx)
     names = words[2:end:2]
     if options.condition is not None:
         wanted = options.condition == b"XX"
-        if any((ctx.glance(name) is not None) != wanted for name in names):
+        if any((ctx.lookup_any(name) is not None) != wanted for name in names):
             return 0
     # Replicas may be too old to know this command.
     expiry = () if options.expiry is None else (b"KEEPTTL",) if at is None else (b"PXAT", b"%d" % at)

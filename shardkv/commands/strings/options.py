@@ -56,12 +56,15 @@ class StringOptions:
         return expiry_time(ctx, self.number, seconds=self.expiry in _SECONDS, relative=self.expiry in _RELATIVE)
 
 
-def read_options(words: list[bytes], at: int, known: frozenset[bytes]) -> StringOptions:
+def read_options(ctx: Context, words: list[bytes], at: int, known: frozenset[bytes]) -> StringOptions:
     """The options from ``words[at]`` on.
 
-    Raises SyntaxFault for one that is not ``known``, lacks its value or contradicts another.
+    Raises SyntaxFault for one that is not ``known``, lacks its value or contradicts another. Redis and Valkey accept
+    some contradictions, so those of an AOF or a primary are no error. The last expiry counts then, and no condition
+    does, because a source passes a write on only if it has taken place.
     """
     options = StringOptions()
+    has_two_conditions = has_two_expiries = False
     end = len(words)
     while at < end:
         token = words[at].upper()
@@ -70,25 +73,28 @@ def read_options(words: list[bytes], at: int, known: frozenset[bytes]) -> String
         if token == b"GET":
             options.get = True
         elif token == b"NX" or token == b"XX":
-            if options.condition is not None and options.condition != token:
-                raise SyntaxFault
+            has_two_conditions |= options.condition is not None and options.condition != token
             options.condition = token
         elif token in TOKENS:
             at += 1
-            if options.condition is not None or at == end:
+            if at == end:
                 raise SyntaxFault
+            has_two_conditions |= options.condition is not None
             options.condition = token
             options.comparison = words[at]
         else:
-            if options.expiry is not None and options.expiry != token:
-                raise SyntaxFault
-            options.expiry = token
+            has_two_expiries |= options.expiry is not None and options.expiry != token
+            options.expiry, options.number = token, None
             if token in _WITH_NUMBER:
                 at += 1
                 if at == end:
                     raise SyntaxFault
                 options.number = words[at]
         at += 1
+    if (has_two_conditions or has_two_expiries) and not ctx.applying_stream:
+        raise SyntaxFault
+    if has_two_conditions:
+        options.condition = None
     return options
 
 

@@ -145,10 +145,11 @@ def set_(ctx: Context, words: list[bytes]) -> Any:
         ctx.store(name, text)
         ctx.touch(name, "set")
         return OK
-    options = read_options(words, 3, SET_OPTIONS)
+    options = read_options(ctx, words, 3, SET_OPTIONS)
     at = options.expires_at(ctx)
     before = ctx.read_string(name) if options.get else None
     if not _condition_holds(ctx, name, options):
+        ctx.lookup_any(name)  # A write that is refused uses the key too.
         return before
     if at is not None and ctx.passed(at):
         ctx.statistics.stats.expired += 1
@@ -167,7 +168,8 @@ def _condition_holds(ctx: Context, name: bytes, options: StringOptions) -> bool:
     if options.condition is None:
         return True
     if options.condition in TOKENS:
-        return agrees(ctx.find_string(name), options.condition, options.comparison)
+        held = None if ctx.glance(name) is None else held_string(ctx, name)
+        return agrees(held, options.condition, options.comparison)
     return (ctx.glance(name) is None) == (options.condition == b"NX")
 
 
@@ -201,7 +203,7 @@ def _for_replicas(words: list[bytes]) -> list[bytes]:
 )
 def setnx(ctx: Context, name: bytes, text: bytes) -> int:
     """Sets a key to a string only if the key does not exist."""
-    if ctx.glance(name) is not None:
+    if ctx.lookup_any(name) is not None:
         return 0
     ctx.create(name, text)
     ctx.touch(name, "set")
@@ -282,7 +284,7 @@ def mset(ctx: Context, *words: bytes) -> Any:
 def msetnx(ctx: Context, *words: bytes) -> int:
     """Sets several keys to strings at once, but none if one of them exists."""
     pairs = _pairs(ctx, words)
-    if any(ctx.glance(name) is not None for name, _ in pairs):
+    if any(ctx.lookup_any(name) is not None for name, _ in pairs):
         return 0
     for name, text in pairs:
         ctx.store(name, text)
@@ -411,7 +413,7 @@ def delifeq(ctx: Context, name: bytes, text: bytes) -> int:
 def getex(ctx: Context, words: list[bytes]) -> bytes | None:
     """Returns the string at a key and sets or removes its expiration time."""
     name = words[1]
-    options = read_options(words, 2, GETEX_OPTIONS)
+    options = read_options(ctx, words, 2, GETEX_OPTIONS)
     text = ctx.read_string(name)
     if text is None:
         return None

@@ -9,6 +9,7 @@ from ...values import listpack
 from ...values.corruption import Malformed
 from ...values.hashes import HashValue
 from ...values.packs import HASH, RECORD, TIMED_HASH
+from ...values.timed import LATEST_STORED
 from . import opcodes
 from .packing import Packing
 from .primitives import length_bytes, read_length, read_time
@@ -138,13 +139,13 @@ def decode_valkey_hash(data: bytes, at: int, config: Config) -> tuple[HashValue,
         expires_at, at = read_time(data, at)
         pairs += (field, held)
         if expires_at != -1:
-            times[field] = checked_time(expires_at)
+            times[field] = checked_time(min(expires_at, LATEST_STORED))  # Valkey accepts any time.
     return _timed_hash_of(pairs, times, config), at
 
 
 def checked_time(at: int) -> int:
     """The stored expiry time of a hash field or a set member. Raises Malformed."""
-    if not 0 <= at < 1 << 48:
+    if not 0 <= at <= LATEST_STORED:
         raise Malformed("a field with a time out of range")
     return at
 
