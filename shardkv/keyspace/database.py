@@ -122,7 +122,7 @@ class Database(SlotTables):
         return key_slot(key) in self.in_transit
 
     def put(self, key: bytes, value: Value) -> bool:
-        """Store a value and keep the expiry. True if the key is new."""
+        """Store a value, and keep the expiry and the record of its use. True if the key is new."""
         slot = key_slot(key)
         table = self.values[slot]
         old = table.put(key, value)
@@ -131,7 +131,7 @@ class Database(SlotTables):
         elif type(old) not in STRINGS and old is not value:
             self.unschedule(key, old)
         self.settle()
-        if self.usage is not None:
+        if self.usage is not None and old is None:
             self.usage.new(slot, key)
         return old is None
 

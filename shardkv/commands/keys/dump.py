@@ -94,7 +94,7 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
     """Validate everything, then store the key."""
     name, ttl, payload = words[1:4]
     replace, absolute, idle, freq = _options(words)
-    there = ctx.glance(name) is not None
+    there = ctx.lookup_any(name) is not None
     if there and not replace:
         raise ReplyError("BUSYKEY Target key name already exists.")
     expires_at = parse_int(ttl)

@@ -93,7 +93,7 @@ def _expire(ctx: Context, words: list[bytes], *, scale: int, base: int) -> int:
     at = number + base
     if not INT64_MIN <= number <= INT64_MAX or at > INT64_MAX:
         raise invalid_expiry(ctx)
-    if ctx.glance(name) is None or (conditions and not _hold(conditions, ctx.db.expiry(name), at)):
+    if ctx.lookup_any(name) is None or (conditions and not _hold(conditions, ctx.db.expiry(name), at)):
         return 0
     if ctx.passed(at):
         ctx.delete(name)
@@ -135,7 +135,7 @@ def _hold(conditions: frozenset[bytes], current: int | None, at: int) -> bool:
 @command("PERSIST", _KEY, flags=_WRITES, group="generic", since="2.2.0")
 def persist(ctx: Context, name: bytes) -> int:
     """Removes the expiration time of a key."""
-    if ctx.glance(name) is None or ctx.db.expiry(name) is None:
+    if ctx.lookup_any(name) is None or ctx.db.expiry(name) is None:
         return 0
     ctx.expire_at(name, None)
     ctx.touch(name, "persist")

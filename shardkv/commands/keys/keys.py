@@ -187,12 +187,12 @@ def renamenx(ctx: Context, name: bytes, new: bytes) -> int:
 
 def _rename(ctx: Context, name: bytes, new: bytes, *, replace: bool) -> bool:
     """Return whether the key was renamed. Raises ReplyError if it does not exist."""
-    held = ctx.peek(name)
+    held = ctx.lookup_write(name, object)
     if held is None:
         raise ReplyError("ERR no such key")
     if name == new:
         return False
-    if (old := ctx.glance(new)) is not None and not replace:
+    if (old := ctx.lookup_any(new)) is not None and not replace:
         return False
     require_linked_keys(ctx, name, held)
     if old is not None:
@@ -249,7 +249,7 @@ def copy(ctx: Context, words: list[bytes]) -> int:
         return 0
     expires_at = here.expiry(source)
     with Elsewhere(ctx, target):
-        if (old := ctx.glance(destination)) is not None:
+        if (old := ctx.lookup_any(destination)) is not None:
             if not replace:
                 return 0
             target.discard(destination)
@@ -297,11 +297,11 @@ def move(ctx: Context, words: list[bytes]) -> int:
     target = ctx.database(database_index(number))
     if target is here:
         raise _same()
-    held = ctx.peek(name)
+    held = ctx.lookup_write(name, object)
     if held is None:
         return 0
     with Elsewhere(ctx, target):
-        if ctx.glance(name) is not None and not options:
+        if ctx.lookup_any(name) is not None and not options:
             return 0
         if options and target.discard(name):  # Replicas may lack the option.
             ctx.replicate(b"DEL", name)

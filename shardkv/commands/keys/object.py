@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Any, Final
 
 from ...declaration.flags import Flags, KeyUse
 from ...declaration.grammar import key
@@ -41,6 +41,14 @@ _KEY = key("key", KeyUse.RO)
 _TIPS = ("nondeterministic_output",)
 
 
+def _look_up(ctx: Context, name: bytes) -> Any:
+    """As in Redis, OBJECT counts a hit or a miss, but is no use of the key and publishes no event."""
+    held, stats = ctx.glance(name), ctx.statistics.stats
+    stats.hits += held is not None
+    stats.misses += held is None
+    return held
+
+
 def _policy(ctx: Context) -> str:
     return str(ctx.config.maxmemory_policy)
 
@@ -48,14 +56,14 @@ def _policy(ctx: Context) -> str:
 @command("OBJECT ENCODING", _KEY, flags=Flags.READONLY, group="generic", since="2.2.3", tips=_TIPS)
 def object_encoding(ctx: Context, name: bytes) -> bytes | None:
     """Returns the internal encoding of the value at a key."""
-    held = ctx.glance(name)
+    held = _look_up(ctx, name)
     return None if held is None else encoding(held).encode()
 
 
 @command("OBJECT REFCOUNT", _KEY, flags=Flags.READONLY, group="generic", since="2.2.3", tips=_TIPS)
 def object_refcount(ctx: Context, name: bytes) -> int | None:
     """Returns the reference count of the value at a key: always 1, because values are not shared."""
-    return None if ctx.glance(name) is None else 1
+    return None if _look_up(ctx, name) is None else 1
 
 
 @command("OBJECT IDLETIME", _KEY, flags=Flags.READONLY, group="generic", since="2.2.3", tips=_TIPS)
@@ -63,7 +71,7 @@ def object_idletime(ctx: Context, name: bytes) -> int | None:
     """Returns the seconds since a key was last accessed. The keys of a hash slot share one access time unless maxmemory
     is set with an LRU policy.
     """
-    if ctx.glance(name) is None:
+    if _look_up(ctx, name) is None:
         return None
     if _policy(ctx).endswith("lfu"):
         raise ReplyError(_LFU)
@@ -73,7 +81,7 @@ def object_idletime(ctx: Context, name: bytes) -> int | None:
 @command("OBJECT FREQ", _KEY, flags=Flags.READONLY, group="generic", since="4.0.0", tips=_TIPS)
 def object_freq(ctx: Context, name: bytes) -> int | None:
     """Returns the logarithmic access frequency of a key (LFU)."""
-    if ctx.glance(name) is None:
+    if _look_up(ctx, name) is None:
         return None
     if not _policy(ctx).endswith("lfu"):
         raise ReplyError(_NOT_LFU)

@@ -39,13 +39,15 @@ def move(ctx: Context, source: bytes, destination: bytes, *, from_left: bool, to
     held = ctx.lookup_write(source, ListValue)
     if held is None:
         return None
-    ctx.lookup_write(destination, ListValue)  # check the type before popping
+    target = ctx.lookup_write(destination, ListValue)  # check the type before popping
     fill = fill_of(ctx)
     if source == destination:
         element = held.rotate(fill, from_left=from_left, to_left=to_left)
     else:
         element = held.pop(1, fill, left=from_left)[0]
-        ctx.write(destination, ListValue, ListValue).push((element,), fill, left=to_left)
+        if target is None:
+            ctx.create(destination, target := ListValue())
+        target.push((element,), fill, left=to_left)
     ctx.touch(destination, "lpush" if to_left else "rpush", 0)  # the move counts once, with the pop
     taken(ctx, source, held, "lpop" if from_left else "rpop")
     return element

@@ -97,6 +97,7 @@ def srem(ctx: Context, name: bytes, *members: bytes) -> int:
 def smove(ctx: Context, source: bytes, destination: bytes, member: bytes) -> int:
     """Moves a member from one set to another, with its expiry time."""
     if ctx.peek(source) is None:
+        ctx.lookup_any(destination)
         return 0  # whatever the destination holds
     held = find_set(ctx, source, (member,))
     target = find_set(ctx, destination, (member,))

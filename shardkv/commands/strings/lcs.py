@@ -32,7 +32,7 @@ from ...values.strings import string_bytes
 )
 def lcs_(ctx: Context, words: list[bytes]) -> Any:
     """Finds the longest common subsequence of two strings."""
-    a, b = (_text(ctx, name) for name in words[1:3])
+    a, b = map(_text, [ctx.lookup_read(name) for name in words[1:3]])
     wanted, least = _options(words)
     if {b"LEN", b"IDX"} <= wanted:
         raise ReplyError("ERR If you want both the length and indexes, please just use IDX.")
@@ -54,8 +54,7 @@ def lcs_(ctx: Context, words: list[bytes]) -> Any:
     return {b"matches": matches, b"len": len(common)}
 
 
-def _text(ctx: Context, name: bytes) -> bytes:
-    held = ctx.lookup_read(name)
+def _text(held: Any) -> bytes:
     if held is None:
         return b""
     if type(held) not in STRING_TYPES:

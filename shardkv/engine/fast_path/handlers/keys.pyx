@@ -156,6 +156,7 @@ cdef int expire_in(FastPath fast_path, Request *request, long long unit) except 
     if request.value == NULL:
         return add_reply_integer(fast_path, 0)
     number = fast_path.now + number * unit
+    record_access(fast_path, request)
     fast_path.expire_at(request, number)
     fast_path.add_dirty(1)
     rewritten[0] = word(b"PEXPIREAT", 9)
@@ -181,6 +182,7 @@ cdef int pexpireat(FastPath fast_path, Request *request) except -1:
         return FALLBACK
     if request.value == NULL:
         return add_reply_integer(fast_path, 0)
+    record_access(fast_path, request)
     fast_path.expire_at(request, at)
     fast_path.add_dirty(1)
     rewritten[0], rewritten[1], rewritten[2] = word(b"PEXPIREAT", 9), request.word[1], request.word[2]
@@ -189,6 +191,8 @@ cdef int pexpireat(FastPath fast_path, Request *request) except -1:
 
 
 cdef int persist(FastPath fast_path, Request *request) except -1:
+    if request.value != NULL:
+        record_access(fast_path, request)
     if not request.has_expiry:
         return add_reply_integer(fast_path, 0)
     fast_path.persist(request)

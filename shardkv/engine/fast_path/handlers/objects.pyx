@@ -31,7 +31,13 @@ cdef int inspect(FastPath fast_path, Request *request, Inspection inspection) ex
     try:
         if not fast_path.seek_entry(&key, &request.word[2]):
             return FALLBACK
-        return add_reply_nil(fast_path) if key.value == NULL else inspection(fast_path, &key)
+        if key.value == NULL:
+            fast_path.misses += 1
+            return add_reply_nil(fast_path)
+        if not inspection(fast_path, &key):
+            return FALLBACK
+        fast_path.hits += 1
+        return DONE
     finally:
         Py_XDECREF(key.key)
 
@@ -78,6 +84,8 @@ cdef int duplicate(FastPath fast_path, Request *request, bint replace) except -1
     cdef Request target = new_request()
     if not is_short_string(request):
         return FALLBACK
+    if fast_path.usage != NULL and not fast_path.recent_stamp:  # An LFU counter has to move with the key, or start anew.
+        return FALLBACK
     value = <object>request.value
     cdef long long expires_at = fast_path.read_expiry(request) if request.has_expiry else 0
     try:
@@ -111,8 +119,6 @@ cdef int copy(FastPath fast_path, Request *request) except -1:
 
 
 cdef int rename(FastPath fast_path, Request *request) except -1:
-    if fast_path.usage != NULL and not fast_path.recent_stamp:  # An LFU counter has to move with the key.
-        return FALLBACK
     if not duplicate(fast_path, request, True):
         return FALLBACK
     fast_path.remove(request)

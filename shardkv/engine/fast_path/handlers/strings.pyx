@@ -7,7 +7,7 @@ from libc.string cimport memcmp
 from ....keyspace.table.compact cimport AS_OBJECT, AS_TEXT, EMBEDDED_MAX, Entry, integer_of, value_of, value_size_of
 from ..borrowed cimport PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, Py_XDECREF
 from ..core cimport FastPath
-from ..keyspace cimport KEYS_MAX, count_miss, record_access
+from ..keyspace cimport KEYS_MAX, count_hit, count_miss, record_access
 from .many_keys cimport drop_keys, make_keys, seek_keys
 from ..output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from ..requests cimport Request, Word, clear_requests, is_word, parse_integer, word, write_digits
@@ -189,10 +189,12 @@ cdef int set_(FastPath fast_path, Request *request) except -1:
         else:
             return FALLBACK
         i += 1
-    if compares and not meets_condition(request, &request.word[3]):
+    if compares:
+        count_hit(fast_path, request)
+    if (compares and not meets_condition(request, &request.word[3])) or (if_missing and request.value != NULL):
         record_access(fast_path, request)
         return add_reply_nil(fast_path)
-    if (if_missing and request.value != NULL) or (if_exists and request.value == NULL):
+    if if_exists and request.value == NULL:
         return add_reply_nil(fast_path)
     put_text(fast_path, request, &request.word[2], at)
     if at:
@@ -247,6 +249,7 @@ cdef int psetex(FastPath fast_path, Request *request) except -1:
 
 cdef int setnx(FastPath fast_path, Request *request) except -1:
     if request.value != NULL:
+        record_access(fast_path, request)
         return add_reply_integer(fast_path, 0)
     put_text(fast_path, request, &request.word[2], 0)
     fast_path.record_write(request, 1)
@@ -270,7 +273,8 @@ cdef int mset(FastPath fast_path, Request *request) except -1:
                 fast_path.locate(&others[i])  # The same key may be given twice.
             put_text(fast_path, &others[i], &request.word[2 * i + 2], 0)
             record_access(fast_path, &others[i])
-        fast_path.record_write(request, count)
+        fast_path.add_dirty(count)
+        fast_path.propagate(request.start, request.end - request.start)
     finally:
         drop_keys(others, count)
     return add_reply(fast_path, b"+OK\r\n", 5)
@@ -361,7 +365,7 @@ cdef int getset(FastPath fast_path, Request *request) except -1:
         fast_path.misses += 1
         add_reply_nil(fast_path)
     else:
-        fast_path.hits += 1
+        count_hit(fast_path, request)
         add_reply_string(fast_path, request)
     put_text(fast_path, request, &request.word[2], 0)
     record_access(fast_path, request)
@@ -391,7 +395,6 @@ cdef int getex(FastPath fast_path, Request *request) except -1:
     get(fast_path, request)
     number += fast_path.now
     fast_path.expire_at(request, number)
-    record_access(fast_path, request)
     fast_path.add_dirty(1)
     rewritten[0] = word(b"PEXPIREAT", 9)
     rewritten[1] = request.word[1]

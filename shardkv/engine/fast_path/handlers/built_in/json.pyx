@@ -219,8 +219,11 @@ cdef bint set_document(FastPath fast_path, Request *request, Word *text) except 
     if exists and (type(<object>request.value) is not Document or (<Storage>request.value).size > AT_ONCE):
         return False
     root = parse_at_once(text.text[:text.size])
-    if root is None or exists:
-        return store_root(fast_path, request, root)
+    if root is None or (exists and not store_root(fast_path, request, root)):
+        return False
+    if exists:
+        record_access(fast_path, request)  # The command uses the key twice: it looks it up, and replaces its value.
+        return True
     fast_path.put(request, Document(root))
     fast_path.record_write(request, 1)
     return True

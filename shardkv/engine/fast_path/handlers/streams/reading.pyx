@@ -156,6 +156,7 @@ cdef int read_stream(FastPath fast_path, Request *request, ReadOptions *reading)
         return DONE
     fast_path.hits += 2  # The key counts as looked up once for the position, once for the entries.
     record_access(fast_path, request)
+    record_access(fast_path, request)
     return DONE
 
 
