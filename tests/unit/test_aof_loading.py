@@ -14,6 +14,7 @@ from shardkv_node.disk.loading import LoadFault
 
 from shardkv.config import Config
 from shardkv.engine.fast_path import make_fast_path
+from shardkv.keyspace.slots import key_slot
 from shardkv.persist.aof.checking import FileCheck
 from shardkv.persist.aof.checksums import RunningChecksum
 from shardkv.persist.aof.marks import MarkWriter, ResumePoint
@@ -348,7 +349,7 @@ def test_the_keys_of_a_refused_command_can_be_hidden_from_the_log(tmp_path: Path
         (b"ZADD cart 1_0 a", "the key b'cart'"),
         (b"SET cart 1 PXAT 1.5", "the key b'cart'"),
         (b"FUNCTION RESTORE damaged", "'FUNCTION RESTORE' cannot store a function library"),
-        (b"CLUSTER FLUSHSLOT 3", "Unknown command 'CLUSTER FLUSHSLOT'"),
+        (b"CLUSTER FLUSHSHARD 3", "Unknown command 'CLUSTER FLUSHSHARD'"),
     ],
 )
 def test_a_write_that_cannot_be_stored_stops_the_load(tmp_path, line, named, in_transaction) -> None:
@@ -358,6 +359,13 @@ def test_a_write_that_cannot_be_stored_stops_the_load(tmp_path, line, named, in_
     assert named in text
     assert "--fix" not in text
     assert log.file(1) == content
+
+
+@pytest.mark.parametrize("in_transaction", [False, True])
+def test_a_slot_that_valkey_has_flushed_is_empty(tmp_path, in_transaction) -> None:
+    flush = encode([[b"CLUSTER", b"FLUSHSLOT", b"%d" % key_slot(b"a"), b"ASYNC"]])
+    log = Log(tmp_path, b"", SET_A + SET_B + MULTI * in_transaction + flush + EXEC * in_transaction)
+    assert log.load()("KEYS", "*") == ["b"]
 
 
 @pytest.mark.parametrize("key", [b"tenant:1", b"it's not found"])

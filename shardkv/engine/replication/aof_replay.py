@@ -109,7 +109,7 @@ class Replay:
 
     def _execute(self, words: list[bytes]) -> None:
         self.commands += 1
-        session = self._session
+        session, words = self._session, _translated(words)
         command = self._command(words)
         ctx = self._engine.context
         ctx.session, ctx.db = session, session.db
@@ -158,6 +158,13 @@ class Replay:
         self.refusals += 1
         if len(self.refused) < 3:
             self.refused.append((words, error.text))
+
+
+def _translated(words: list[bytes]) -> list[bytes]:
+    """Valkey's CLUSTER FLUSHSLOT does what Redis's TRIMSLOTS does. All other commands stay as they are."""
+    if len(words) > 2 and words[0].upper() == b"CLUSTER" and words[1].upper() == b"FLUSHSLOT":
+        return [b"TRIMSLOTS", b"RANGES", b"1", words[2], words[2]]
+    return words
 
 
 def _database_needed(command: Command, words: list[bytes]) -> int:
