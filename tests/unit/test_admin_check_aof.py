@@ -166,6 +166,14 @@ def test_the_files_of_a_running_node_are_not_cut(tmp_path: Path, monkeypatch: py
     assert path.read_bytes() == SET_A + SET_B
 
 
+def test_the_valid_files_of_a_running_node_need_no_repair(tmp_path: Path) -> None:
+    manifest, _ = _log(tmp_path, SNAPSHOT, SET_A)
+    lock = FileLock(manifest)
+    result = _check("--fix", "--yes", manifest)
+    lock.release()
+    assert (result.exit_code, "is valid" in result.output) == (0, True)
+
+
 def test_a_running_node_in_the_same_directory_does_not_prevent_a_repair(tmp_path: Path) -> None:
     (folder := tmp_path / "appendonlydir").mkdir()
     manifest, [_, path] = _log(folder, SNAPSHOT, SET_A + b"*")

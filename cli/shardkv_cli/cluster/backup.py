@@ -24,7 +24,7 @@ from ..access import Access
 from ..address import Address, address_word
 from ..client import connect
 from ..exits import Failure, run
-from ..files.backup_folder import DraftFiles, finish_replacing, locked, require_as_much
+from ..files.backup_folder import DraftFiles, finish_replacing, keep_aside, keys_of, locked, why_keep
 from ..files.backup_manifest import LAYOUT, NEW_LAYOUT, Summary, lacking_slots, name_of, read_manifest
 from ..files.backup_manifest import former_files as former_files
 from ..files.backup_manifest import saved_slots as saved_slots
@@ -42,6 +42,8 @@ from .view import parse_info
 ROUNDS: Final = 5
 #: How long the nodes get to agree on the owners of slots, in each round.
 SETTLE_SECONDS: Final = 1.0
+#: A backup warns if the one that it replaces has more than so many times its keys.
+FAR_FEWER: Final = 2
 _TORN: Final = "Warning: the shards could not be saved at one moment, so the backup may have half of a transaction."
 
 
@@ -102,15 +104,14 @@ def backup(address: Address, folder: Path, yes: bool, dry_run: bool, access: Acc
     """Save a snapshot of every primary of the cluster of HOST:PORT to FOLDER.
 
     Includes all databases and functions; load it with restore. An earlier backup in FOLDER is replaced once the new one
-    is complete, unless it has more slots or is of another cluster. Primaries whose slots change meanwhile are saved
-    again; if that does not end, the command fails.
+    is complete. If it has more slots or is of another cluster, it is kept in a subfolder. Primaries whose slots change
+    meanwhile are saved again; if that does not end, the command fails.
     """
     with errors_as_json(as_json, command="backup", result="failed"):
         seen = run(lambda: look(address, access, sound=False))
         names = [file_of(node) for node in heads_of(seen)]
         former = former_files(folder)
         shards = run(lambda: _shard_ids(seen, access))
-        _require_as_much(folder, seen, shards)
         if dry_run:
             finish("backup", "planned", as_json, "Would write:\n  " + "\n  ".join(names), files=names)
             return
@@ -118,7 +119,6 @@ def backup(address: Address, folder: Path, yes: bool, dry_run: bool, access: Acc
             confirmed(f"There is a backup in {folder} already: replace it?", yes=yes)
         with drafted(folder) as draft:
             seen, sizes = run(lambda: fetch(address, draft, access, quiet=as_json))
-            _require_as_much(folder, seen, shards)  # The cluster or the folder may have changed meanwhile.
             names, total = list(sizes), sum(sizes.values())
             more = {
                 node.line.id: {"snapshot": asdict(draft.summary(node)), "shard": shards.get(node.line.id)}
@@ -127,8 +127,13 @@ def backup(address: Address, folder: Path, yes: bool, dry_run: bool, access: Acc
             manifest = [node | more.get(str(node["name"]), {}) for node in layout(seen)]
             with draft.opened(LAYOUT) as target:
                 target.write(json.dumps(manifest, indent=2).encode() + b"\n")
+            warnings, keys_before = [], keys_of(folder)
+            if reason := _why_keep(folder, seen, shards):
+                warnings.append(f"the earlier backup {reason}, so it is kept in {keep_aside(folder)}")
             draft.settle()
-            warnings = list(filter(None, [lacking_slots(read_manifest(folder) or ())]))
+            if not reason and FAR_FEWER * (keys := keys_of(folder)) < keys_before:
+                warnings.append(f"this backup has {keys} key(s), and has replaced one with {keys_before}")
+            warnings += filter(None, [lacking_slots(read_manifest(folder) or ())])
     if others := [name for name in snapshots_in(folder) if name not in names]:
         warnings.append(f"restore refuses {folder} while it also has {', '.join(others)}")
     show(*(f"Warning: {warning}." for warning in warnings), err=True)
@@ -146,11 +151,9 @@ async def _shard_ids(seen: Survey, access: Access) -> dict[str, str]:
     return ids
 
 
-def _require_as_much(folder: Path, seen: Survey, shards: Mapping[str, str]) -> None:
-    # The nodes may still disagree about a slot that moves. In the end it is saved if any of them knows an owner.
-    ranges = {ends for node in seen.nodes for line in node.view or () for ends in line.slots}
-    slots = {slot for first, last in ranges for slot in range(first, last + 1)}
-    require_as_much(folder, slots, [*(node.line.id for node in seen.nodes), *shards.values()])
+def _why_keep(folder: Path, seen: Survey, shards: Mapping[str, str]) -> str:
+    slots = {slot for node in heads_of(seen) for slot in slots_of(node)}
+    return why_keep(folder, slots, [*(node.line.id for node in seen.nodes), *shards.values()])
 
 
 def heads_of(seen: Survey) -> list[NodeReport]:

@@ -5,17 +5,22 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+import shutil
+import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import IO, Any
+from typing import IO, Any, Final
+from zlib import crc32
 
 from shardkv_node.disk.durable_files import sync_folder
 from shardkv_node.platforms import sync
 
 from ..cluster.view import show_ranges, to_ranges
 from ..exits import Failure, Unchanged
-from .backup_manifest import LAYOUT, NEW_LAYOUT, PART, covered_slots, former_files, manifest_in, read_manifest
+from .backup_manifest import LAYOUT, NEW_LAYOUT, PART, Entry, covered_slots, former_files, manifest_in, read_manifest
+
+_LOCK: Final = ".shardkv-backup.lock"
 
 
 class DraftFiles:
@@ -74,32 +79,64 @@ def finish_replacing(folder: Path) -> None:
 
 @contextmanager
 def locked(folder: Path) -> Iterator[None]:
-    """Keep other backups out of a folder, if its file system has such locks. Raises OSError and Failure."""
-    with ExitStack() as stack:
-        stack.callback(os.close, descriptor := os.open(folder, os.O_RDONLY))
-        with suppress(OSError):
-            try:
-                fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except BlockingIOError:
-                raise Unchanged(f"another backup is writing to {folder}", hint="wait until it has ended") from None
-        yield
+    """Keep other backups out of a folder, if its file system has such locks. The lock is on a file of its own, because
+    a job may lock the folder itself. Raises OSError and Failure."""
+    path = folder / _LOCK
+    with path.open("ab") as lock:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            is_taken = not path.exists() or not os.path.samestat(path.stat(), os.fstat(lock.fileno()))
+        except OSError as error:
+            is_taken = isinstance(error, BlockingIOError | FileNotFoundError)
+        if is_taken:  # The other backup has the lock, or has just deleted its file.
+            raise Unchanged(f"another backup is writing to {folder}", hint="wait until it has ended")
+        try:
+            yield
+        finally:
+            with suppress(OSError):
+                path.unlink()
 
 
-def require_as_much(folder: Path, slots: Collection[int], ids: Collection[str]) -> None:
-    """Raises Failure if the folder's backup has keys that a new one would not replace: those of other slots, or of
-    another cluster. ``ids`` are those of the new one's nodes and shards."""
+def _restorable_entries(folder: Path) -> list[Entry]:
+    """The snapshots of the folder's backup, as far as they exist."""
     try:
-        entries = read_manifest(folder) or []
-        nodes: list[Mapping[str, Any]] = json.loads(manifest_in(folder).read_bytes())
-    except (Failure, OSError, ValueError):  # There is no backup that could be restored.
-        return
-    if not any((folder / entry.name).exists() for entry in entries):
-        return
-    way_out = "Choose another folder, or move this one away if you no longer need it"
+        return [entry for entry in read_manifest(folder) or () if (folder / entry.name).exists()]
+    except Failure:
+        return []
+
+
+def why_keep(folder: Path, slots: Collection[int], ids: Collection[str]) -> str:
+    """Why a new backup is no substitute for the folder's, or an empty string if it is one. ``slots`` and ``ids`` are
+    the new one's slots, and the IDs of its nodes and shards. Raises OSError."""
+    if not (entries := _restorable_entries(folder)):
+        return ""
     if lacking := covered_slots(entries).difference(slots):
-        raise Unchanged(
-            f"the backup in {folder} has the slots {show_ranges(to_ranges(lacking)):.100}, which have no owner now",
-            way_out,
-        )
+        return f"has the slots {show_ranges(to_ranges(lacking)):.100}, which have no owner now"
+    nodes: list[Mapping[str, Any]] = json.loads(manifest_in(folder).read_bytes())
     if not any(node.get(field) in ids for node in nodes for field in ("name", "shard")):
-        raise Unchanged(f"the backup in {folder} has no node or shard in common with this cluster", way_out)
+        return "has no node or shard in common with this cluster"
+    return ""
+
+
+def keep_aside(folder: Path) -> Path:
+    """Give the folder's backup a subfolder, and return that. Its name depends only on the backup, so a repeated run
+    makes no second one. Raises OSError."""
+    manifest = folder / LAYOUT
+    made_at = time.strftime("%Y-%m-%d", time.localtime(manifest.stat().st_mtime))
+    kept = folder / f"kept-{made_at}-{crc32(manifest.read_bytes()):08x}"
+    kept.mkdir(exist_ok=True)
+    for name in (*former_files(folder), LAYOUT):
+        (kept / name).unlink(missing_ok=True)
+        try:
+            os.link(folder / name, kept / name)
+        except OSError:  # The file system has no hard links.
+            shutil.copyfile(folder / name, kept / name)
+            with (kept / name).open("rb") as copy:
+                sync(copy.fileno())
+    sync_folder(kept)
+    return kept
+
+
+def keys_of(folder: Path) -> int:
+    """How many keys the folder's backup has. That is 0 if its manifest does not say."""
+    return sum(entry.summary.keys for entry in _restorable_entries(folder) if entry.summary)

@@ -38,6 +38,7 @@ def repair(reports: Sequence[Report], *, yes: bool, quiet: bool) -> None:
             raise Failure(f"{report.path} can't be repaired: it is not the last file, and later files depend on it")
         if report.snapshot and not report.sound:
             raise Failure(f"{report.path} can't be repaired: its RDB preamble is damaged")
+        refuse_running(report.path)
         lost = report.size - report.sound
         confirmed(f"Truncate {report.path} from {report.size} to {report.sound} bytes ({lost} are lost)?", yes=yes)
         refuse_running(report.path)  # The question may have been open for a long time.
@@ -64,7 +65,7 @@ def check_aof(file: Path, fix: bool, yes: bool, as_json: bool, until: int | None
     FILE is a manifest (all its files are read), a single log file, or a base.
 
     Exit code 3 means that the files are well-formed, but have commands that are not built in, such as those of your own
-    modules. --fix never cuts at such a command, and refuses the files of a running node.
+    modules. --fix never cuts at such a command, nor a file of a running node.
     """
     if until is not None:
         if fix:
@@ -72,8 +73,6 @@ def check_aof(file: Path, fix: bool, yes: bool, as_json: bool, until: int | None
         truncate(file, until, as_json=as_json)
         return
     paths = files_of(file)
-    if fix and paths:
-        refuse_running(paths[-1])  # Other nodes in the same directory may go on running.
     reports = [examine(path, last=path == paths[-1]) for path in paths]
     damaged = any(report.damage is not None for report in reports)
     if not as_json:

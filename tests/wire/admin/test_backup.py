@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import errno
+import fcntl
 import json
+import os
 import re
 import shutil
 from pathlib import Path
@@ -79,30 +81,57 @@ def test_restore_refuses_a_damaged_or_unfitting_backup_before_it_writes(cluster:
         assert everything(client) == saved
 
 
-def test_a_backup_of_fewer_slots_or_of_another_cluster_replaces_none(cluster: Node, tmp_path: Path) -> None:
-    whole, part = tmp_path / "whole", tmp_path / "part"
+def kept_backups(folder: Path) -> list[dict[str, bytes]]:
+    return [files(path) for path in folder.iterdir() if path.is_dir()]
+
+
+@pytest.mark.parametrize("has_links", [True, False])
+def test_the_backup_of_another_cluster_is_kept_aside_once(
+    cluster: Node, tmp_path: Path, monkeypatch, has_links
+) -> None:
+    def refuse(*_):
+        raise OSError(errno.EPERM, "Operation not permitted")
+
     with lone_cluster() as node:
-        assert admin("backup", place(node), whole).exit_code == 0
-        before = files(whole)
-        refused = admin("backup", place(cluster), whole, "--yes")
-        assert (refused.exit_code, "no node or shard in common" in refused.output) == (1, True)
-        ask(node, "CLUSTER", "DELSLOTSRANGE", 0, 99)
-        for option in ("--yes", "--dry-run"):
-            refused = admin("backup", place(node), whole, option)
-            assert (refused.exit_code, "the slots 0-99, which have no owner now" in refused.output) == (1, True)
-        assert files(whole) == before
-        for words in (["backup", place(node), part], ["backup", place(node), part, "--yes"], ["check-backup", part]):
-            done = admin(*words)
-            assert (done.exit_code, "Warning: the backup has no keys of 100 slots" in done.output) == (0, True)
+        assert admin("backup", place(node), tmp_path).exit_code == 0
+    before = files(tmp_path)
+    if not has_links:
+        monkeypatch.setattr(backup_folder.os, "link", refuse)
+    first, second = (admin("backup", place(cluster), tmp_path, "--yes") for _ in range(2))
+    assert (first.exit_code, second.exit_code, kept_backups(tmp_path)) == (0, 0, [before])
+    [kept] = tmp_path.glob("kept-*")
+    assert (f"kept in {kept}" in first.output, "Warning" in second.output) == (True, False)
+    assert [admin("check-backup", folder).exit_code for folder in (tmp_path, kept)] == [0, 0]
 
 
-def test_slots_that_lose_their_owner_meanwhile_keep_the_earlier_backup(tmp_path: Path, monkeypatch) -> None:
+@pytest.mark.parametrize("meanwhile", [False, True])
+def test_a_backup_with_slots_that_have_no_owner_now_is_kept_aside(tmp_path: Path, monkeypatch, meanwhile) -> None:
     with lone_cluster() as node:
         assert admin("backup", place(node), tmp_path).exit_code == 0
         before = files(tmp_path)
-        monkeypatch.setattr(backup, "confirmed", lambda *_, yes: ask(node, "CLUSTER", "DELSLOTS", 0))
-        assert "no owner now" in admin("backup", place(node), tmp_path).output
-        assert files(tmp_path) == before
+        with monkeypatch.context() as patch:
+            if meanwhile:
+                patch.setattr(backup, "confirmed", lambda *_, yes: ask(node, "CLUSTER", "DELSLOTSRANGE", 0, 99))
+            else:
+                ask(node, "CLUSTER", "DELSLOTSRANGE", 0, 99)
+            assert "the slots 0-99, which have no owner now" in admin("backup", place(node), tmp_path, "--yes").output
+        for words in (["backup", place(node), tmp_path, "--yes"], ["check-backup", tmp_path]):
+            done = admin(*words)
+            assert (done.exit_code, "Warning: the backup has no keys of 100 slots" in done.output) == (0, True)
+        assert kept_backups(tmp_path) == [before]
+
+
+def test_a_backup_warns_when_it_replaces_one_with_far_more_keys(tmp_path: Path) -> None:
+    def warnings():
+        return json.loads(admin("backup", place(node), tmp_path, "--yes", "--json").stdout)["warnings"]
+
+    with lone_cluster() as node:
+        ask(node, "MSET", *(word for number in range(10) for word in (f"{{a}}{number}", number)))
+        assert warnings() == []
+        ask(node, "DEL", "{a}1", "{a}2")
+        assert warnings() == []
+        ask(node, "FLUSHALL")
+        assert warnings() == ["this backup has 0 key(s), and has replaced one with 8"]
 
 
 def with_other_node(folder: Path) -> None:
@@ -156,6 +185,15 @@ def test_two_backups_do_not_write_to_one_folder(cluster: Node, tmp_path: Path) -
     with backup_folder.locked(tmp_path):
         assert "another backup is writing" in admin("backup", place(cluster), tmp_path).output
     assert admin("backup", place(cluster), tmp_path).exit_code == 0
+
+
+def test_a_job_may_lock_the_folder_of_its_backup(cluster: Node, tmp_path: Path) -> None:
+    descriptor = os.open(tmp_path, os.O_RDONLY)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX)
+        assert admin("backup", place(cluster), tmp_path).exit_code == 0
+    finally:
+        os.close(descriptor)
 
 
 def test_a_restore_beside_a_worker_is_unverified_and_advises_no_repetition(tmp_path: Path) -> None:

@@ -91,6 +91,7 @@ def test_going_back_past_a_move_is_refused_on_both_of_its_sides(atomic: bool, re
             [manifest] = node.folder.glob("*/*.manifest")
             assert "have moved" in admin("check-aof", "--truncate-to-timestamp", before, manifest).output
             assert admin("restore", "--at", before, node.folder, "--dry-run", "--partial").exit_code == 0
+            assert admin("check-aof", "--truncate-to-timestamp", after, manifest).exit_code == 0
             assert admin("restore", "--at", after, node.folder, "--yes").exit_code == 0
         for node in cluster.nodes:
             node.start()

@@ -25,8 +25,8 @@ PAGES = ["README.md", *sorted(str(path.relative_to(ROOT)) for path in (ROOT / "d
 PORTS = re.compile(r"\b700(\d)\b")
 
 
-#: Most pages start a cluster, which takes seconds. What persistence.md shows has tests of its own.
-MARKS = {"README.md": (), "docs/persistence.md": pytest.mark.long}
+#: Most pages start a cluster, which takes seconds.
+MARKS = {"README.md": ()}
 SHELL_PAGES = [pytest.param(page, marks=MARKS.get(page, pytest.mark.extended)) for page in PAGES if blocks(page, "sh")]
 #: The client of deploying.md needs that page's cluster, so test_launched_hosts.py runs it.
 PYTHON_PAGES = [page for page in PAGES if page != "docs/deploying.md"]
