@@ -166,6 +166,7 @@ class Table:
     """By primary name, in the order of declaration."""
     names: ClassVar[Mapping[str, Option[Any]]] = {}
     """By every name: a primary one is followed by its aliases."""
+    _defaults: ClassVar[Mapping[str, Any]] = {}
 
     def __init_subclass__(cls, title: str = "", scope: Scope | None = None) -> None:
         cls.title = title
@@ -183,10 +184,10 @@ class Table:
                 assert name not in names, f"two options are called {name}"
                 names[name] = option
         cls.names = names
+        cls._defaults = {option.attribute: option.default for option in cls.options.values()}
 
     def __init__(self) -> None:
-        for option in self.options.values():
-            self.__dict__[option.attribute] = option.default
+        self.__dict__.update(self._defaults)
         self._given: set[str] = set()
 
     # ---- reading
@@ -240,6 +241,8 @@ class Table:
 
     def become(self, table: type[Table]) -> None:
         """Switch to a table with more or fewer options. Those that both have keep their values."""
+        if table is type(self):
+            return
         for name in self.options.keys() - table.options.keys():
             del self.__dict__[self.options[name].attribute]
         for name in table.options.keys() - self.options.keys():

@@ -62,14 +62,22 @@ class Api:
     """The functions of one interpreter. ``port`` is the node; ``resp3`` what the script has set."""
 
     def __init__(self, port: ScriptPort, table: MakeTable, memory: LuaMemory) -> None:
-        self.port = port
+        self.connect(port)
         self.resp3 = False
         self.raised = Raised()
         self._convert = Converter(table).to_lua
         self._table = table
         self._memory = memory
         self._text = b""
-        self._call = port.call
+
+    def connect(self, port: ScriptPort) -> None:
+        """Send the calls of scripts to this engine."""
+        self.port, self._call = port, port.call
+
+    def disconnect(self) -> None:
+        """Drop all references to the engine."""
+        del self.port, self._call
+        self.raised.__traceback__ = self.raised.__context__ = None
 
     # ---- errors
 

@@ -1,7 +1,7 @@
 --[[ cjson: JSON text from Lua values, and Lua values from JSON text.
 
-The chunk takes `null`, the value that represents JSON null, and creates one instance of the library: `settings` (a
-table that the configuration functions change), `encode(value)` and `decode(text)`. Both run under pcall, because the
+The chunk takes `null`, the value that represents JSON null, and `settings`, a table that the configuration functions
+change. It creates one instance of the library: `encode(value)` and `decode(text)`. Both run under pcall, because the
 caller reports their errors. An error is a string without a position.
 
 The behaviour matches lua-cjson 2.1, including two of C's limits: a Lua stack has STACK slots, of which each
@@ -13,7 +13,7 @@ there (0 at the end, as in C). Every pattern is anchored and backtracks over eac
 character at most once, so decoding takes linear time.
 ]]
 
-local null = ...
+local null, settings = ...
 local byte, char, find, format, gsub, match, sub = string.byte, string.char, string.find, string.format, string.gsub, string.match, string.sub
 local concat, floor, error, next, pcall, tonumber, type = table.concat, math.floor, error, next, pcall, tonumber, type
 
@@ -21,12 +21,6 @@ local getmetatable, rawget, setmetatable = getmetatable, rawget, setmetatable
 
 local STACK = 8000
 local INT_MAX = 2147483647
-
-local settings = {
-  sparse_convert = false, sparse_ratio = 2, sparse_safe = 10,
-  encode_depth = 1000, decode_depth = 1000, precision = 14,
-  encode_invalid = "off", decode_invalid = true, keep_buffer = true, mark_arrays = false,
-}
 
 -- ---- encode
 
@@ -483,4 +477,4 @@ local function decode(json)
   return ok, value
 end
 
-return settings, encode, decode
+return encode, decode

@@ -35,6 +35,8 @@ from .port import ScriptPort
 FEW_WORDS: Final = 200
 #: Garbage under this is left to Lua's own collector.
 COLLECT_ABOVE: Final = 16 * 1024 * 1024
+#: Lua's stack and its table of strings do not shrink at once. An interpreter that keeps more bytes is not used again.
+LEFT_OVER_MAX: Final = 8 * 1024
 #: Stack slots that nested tables in a reply may take (Lua's C stack, less what one more value needs).
 DEPTH_MAX: Final = 7996
 
@@ -86,7 +88,7 @@ class Sandbox:
             self.compiled_calls = None
         compiled = None if self.compiled_calls is None else self.compiled_calls.load_libraries(self._lua)
         self._make_table = None if compiled is None else compiled[b"own"][b"make_table"]
-        libraries, self._json = install(self._lua, self._memory, self.api.no_memory, compiled)
+        self._libraries = install(self._lua, self._memory, self.api.no_memory, compiled)
         options = self._lua.table_from(
             {
                 b"depth": DEPTH_MAX,
@@ -97,7 +99,7 @@ class Sandbox:
                 b"platforms": self._load("platforms.lua"),
                 b"quicken": quicken,
                 b"compiled": compiled,
-                b"libraries": libraries,
+                b"libraries": self._libraries.tables,
             }
         )
         callbacks = self.api.functions() | {b"poll": self._poll}
@@ -106,6 +108,7 @@ class Sandbox:
         self._compile, self._run, self._load_library, self._urge, self._attach, self._new_handle = parts[:-1]
         self._make_state = parts[-1](self._load("library_state.lua")) if functions else None
         self._memory.collect_garbage()
+        self._initial_memory = self.memory
         self.set_limit(limit)
 
     def _load(self, name: str) -> Any:
@@ -118,6 +121,14 @@ class Sandbox:
         """From now on this interpreter belongs to a debugging session."""
         self._attach(self._load("debugger.lua"), self._callbacks(debugger.functions()))
         self.urge = do_nothing  # type: ignore[method-assign]  # no other client is waiting, and the debugger owns the hook
+
+    def release(self) -> bool:
+        """Leave an engine that has dropped its scripts. Returns whether the interpreter is like a new one again, so
+        that ``api.connect`` may give it to another engine. Scripts can change nothing else: see ``sandbox.lua``."""
+        self.api.disconnect()
+        self._libraries.generator.reset()
+        self.flush()
+        return self.compiled_calls is None and self.memory <= self._initial_memory + LEFT_OVER_MAX
 
     # ---- memory
 
@@ -148,7 +159,7 @@ class Sandbox:
     def flush(self) -> None:
         """After all scripts or libraries have been dropped: undo their settings of cjson, and free their code."""
         with self._memory:
-            self._json.reset_settings()
+            self._libraries.json.reset_settings()
         self.collect()
 
     def tidy_up(self) -> None:

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import partial
+from functools import cached_property, partial
 from typing import Any, Final
 
 from . import arguments as lua
 from .lua_functions import ArgumentFault, Crossing, outcome
-from .lua_sources import compiled
 
 _INT_MAX: Final = 0x7FFFFFFF
+_DEFAULTS: Final = {
+    b"sparse_convert": False, b"sparse_ratio": 2, b"sparse_safe": 10,
+    b"encode_depth": 1000, b"decode_depth": 1000, b"precision": 14,
+    b"encode_invalid": b"off", b"decode_invalid": True, b"keep_buffer": True, b"mark_arrays": False,
+}  # fmt: skip
 
 
 class JsonLibrary:
@@ -18,8 +22,7 @@ class JsonLibrary:
 
     def __init__(self, crossing: Crossing, runtime: Any, null: Any, compile_json: Any) -> None:
         self._crossing, self._runtime, self._null, self._compile_json = crossing, runtime, null, compile_json
-        self.settings, self._encode, self._decode = compiled(runtime, "cjson.lua")(null)
-        self._defaults = dict(self.settings.items())
+        self.settings = runtime.table_from(_DEFAULTS)
         self.table = runtime.table_from({b"null": null, b"_NAME": b"cjson", b"_VERSION": b"2.1.0"})
         functions: dict[bytes, Callable[..., Any]] = {
             b"encode": self.encode,
@@ -39,26 +42,33 @@ class JsonLibrary:
         if compile_json is not None:
             compile_json(self.table, self.settings, null)
 
+    @cached_property
+    def _lua(self) -> tuple[Any, Any]:
+        """The encoder and the decoder. Most interpreters never need them."""
+        return self._crossing.load("cjson.lua", self._null, self.settings)
+
     def reset_settings(self) -> None:
         """Undo what scripts have set."""
-        for name, value in self._defaults.items():
+        for name, value in _DEFAULTS.items():
             self.settings[name] = value
 
     def encode(self, *arguments: Any) -> Any:
         """JSON text of a value."""
         if len(arguments) != 1:
             raise ArgumentFault(1, b"expected 1 argument")
-        return outcome(self._encode(arguments[0]))
+        encode, _ = self._lua
+        return outcome(encode(arguments[0]))
 
     def decode(self, *arguments: Any) -> Any:
         """The value of a JSON text."""
         if len(arguments) != 1:
             raise ArgumentFault(1, b"expected 1 argument")
-        return outcome(self._decode(lua.text(arguments, 1)))
+        _, decode = self._lua
+        return outcome(decode(lua.text(arguments, 1)))
 
     def new(self, *_: Any) -> Any:
         """Another instance, with settings of its own."""
-        return self._crossing.build(self._make_another, kept=3)
+        return self._crossing.build(self._make_another, kept=1)
 
     def _make_another(self) -> Any:
         other = JsonLibrary(self._crossing, self._runtime, self._null, self._compile_json)

@@ -23,7 +23,7 @@ from typing import Any, Final, NoReturn
 
 from lupa.lua51 import LuaError, LuaRuntime
 
-from .lua_sources import bytecode
+from .lua_sources import bytecode, compiled
 from .memory import RESERVE, LuaMemory
 
 _SMALL: Final = RESERVE // 4
@@ -186,6 +186,11 @@ class Crossing:
         because lupa uses each object through the thread that has made it, and a coroutine may be freed."""
         self._memory.keep_references(kept)
         return self._call(make)
+
+    def load(self, name: str, *arguments: Any) -> tuple[Any, Any]:
+        """During a script: run a Lua file of this package, which returns two functions for Python to keep."""
+        functions: tuple[Any, Any] = self.build(lambda: compiled(self._runtime, name)(*arguments), kept=2)
+        return functions
 
     def must_afford(self, size: int) -> None:
         """Raise Lua's out-of-memory error unless there is room after a garbage collection."""

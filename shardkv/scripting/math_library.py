@@ -27,6 +27,10 @@ class Generator:
     """The generator of one interpreter."""
 
     def __init__(self) -> None:
+        self.reset()
+
+    def reset(self) -> None:
+        """Return to the state of a new interpreter."""
         self._state = _UNSEEDED
 
     def seed(self, *arguments: Any) -> tuple[()]:
@@ -49,9 +53,9 @@ class Generator:
         return floor(share * lua.c_int(most - least + 1)) + least
 
 
-def math_table(crossing: Crossing, runtime: Any) -> Any:
+def math_table(crossing: Crossing, runtime: Any, generator: Generator) -> Any:
     """The functions, for one runtime; ``math`` must still be among its globals."""
-    table, generator = runtime.execute(_COPY), Generator()
+    table = runtime.execute(_COPY)
     crossing.define_small(table, b"random", generator.draw)
     crossing.define_small(table, b"randomseed", generator.seed)
     return table

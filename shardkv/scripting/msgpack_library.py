@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from functools import cached_property
 from typing import Any, Final
 
 from . import arguments as lua
 from .lua_functions import ArgumentFault, Crossing, LuaFault, failure, outcome
-from .lua_sources import compiled
 
 _INT_MAX: Final = 0x7FFFFFFF
 _ABOUT: Final = {
@@ -18,15 +18,20 @@ _ABOUT: Final = {
 
 
 class _MsgpackLibrary:
-    def __init__(self, crossing: Crossing, runtime: Any) -> None:
+    def __init__(self, crossing: Crossing) -> None:
         self._crossing = crossing
-        self._pack, self._unpack = compiled(runtime, "cmsgpack.lua")()
+
+    @cached_property
+    def _lua(self) -> tuple[Any, Any]:
+        """The packer and the unpacker. Most interpreters never need them."""
+        return self._crossing.load("cmsgpack.lua")
 
     def pack(self, *arguments: Any) -> Any:
         """Pack all values in sequence."""
         if not arguments:
             raise ArgumentFault(0, b"MessagePack pack needs input.")
-        return outcome(self._pack(*arguments))
+        pack, _ = self._lua
+        return outcome(pack(*arguments))
 
     def unpack(self, *arguments: Any) -> Any:
         """Unpack all values."""
@@ -57,7 +62,8 @@ class _MsgpackLibrary:
 
     def _values(self, data: bytes, limit: int, offset: int) -> tuple[tuple[Any, ...], int]:
         """The values and how many bytes are left."""
-        bare, ok, *rest = self._unpack(data, limit, offset)
+        _, unpack = self._lua
+        bare, ok, *rest = unpack(data, limit, offset)
         if not ok:
             raise LuaFault(rest[0], here=False) if bare else failure(rest[0])
         left, count, first, values = rest
@@ -67,7 +73,7 @@ class _MsgpackLibrary:
 
 def msgpack_table(crossing: Crossing, runtime: Any) -> Any:
     """The functions, for one runtime."""
-    library = _MsgpackLibrary(crossing, runtime)
+    library = _MsgpackLibrary(crossing)
     table = runtime.table_from(_ABOUT)
     crossing.define(table, b"pack", library.pack)
     crossing.define(table, b"unpack", library.unpack)

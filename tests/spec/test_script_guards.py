@@ -115,6 +115,12 @@ def test_an_instance_of_cjson_outlives_its_coroutine_but_not_its_script(kv):
         assert kv("EVAL", script, 0) == "[0.33]"
 
 
+def test_libraries_that_a_coroutine_has_used_first_outlive_it(kv):
+    both = "cjson.encode(cmsgpack.unpack(cmsgpack.pack({1})))"
+    script = f"coroutine.wrap(function() return {both} end)() collectgarbage() return {both}"
+    assert kv("EVAL", script, 0) == kv("EVAL", script, 0) == "[1]"
+
+
 def test_a_flush_resets_the_settings_of_cjson(kv):
     kv("EVAL", "cjson.encode_number_precision(2)", 0)
     assert kv("EVAL", "return cjson.encode(1.125)", 0) == "1.1"

@@ -50,7 +50,7 @@ class LuaWorld:
         )
         memory = LuaMemory(self.runtime)
         memory.set_limit(max_memory)
-        tables, _ = install(self.runtime, memory)
+        tables = install(self.runtime, memory).tables
         for name in tables:
             self.runtime.globals()[name] = tables[name]
 

@@ -103,6 +103,8 @@ class Scripts:
         self.cache = store.cache
         self._for_eval: Sandbox | None = None
         self._for_functions: Sandbox | None = None
+        #: An interpreter that an earlier engine has released, which saves EVAL the cost of a new one.
+        self.spare_interpreter: Sandbox | None = None
 
     @property
     def running(self) -> Running | None:
@@ -120,8 +122,24 @@ class Scripts:
     @property
     def _evaluating(self) -> Sandbox:
         if self._for_eval is None:
-            self._for_eval = self._sandbox(functions=False)
+            self._for_eval = self._take_spare() or self._sandbox(functions=False)
         return self._for_eval
+
+    def _take_spare(self) -> Sandbox | None:
+        sandbox, self.spare_interpreter = self.spare_interpreter, None
+        if sandbox is None or self._readiness.fast_path is not None:  # a new interpreter would use the fast path
+            return None
+        sandbox.api.connect(self)
+        sandbox.set_limit(self._config.lua_memory_limit)
+        return sandbox
+
+    def release_interpreter(self) -> Sandbox | None:
+        """At the end of the engine: an interpreter for the next engine, if one can be made like a new one."""
+        sandbox, self._for_eval = self._for_eval, None
+        if sandbox is None:
+            return self.spare_interpreter
+        self.cache.clear()
+        return sandbox if self.running is None and sandbox.release() else None
 
     @property
     def _functional(self) -> Sandbox:
