@@ -13,7 +13,7 @@ from shardkv.config import cmdline
 from shardkv.engine.embedded import NoWorld
 from shardkv.engine.engine import Engine
 from shardkv.engine.fast_path import make_fast_path
-from shardkv.engine.modules.tables import load_config
+from shardkv.engine.modules.tables import load_config, tables_with
 from shardkv.errors import ReplyError
 from shardkv.resp.encoder import encode
 from shardkv.resp.parser import RequestParser
@@ -41,6 +41,8 @@ CATCH_UP_SECONDS: Final = 1.0
 LOG_LINES: Final = 1000
 #: An engine gets the compiled fast path after this many requests: by then it would have saved its set-up time.
 FAST_PATH_AFTER: Final = 10_000
+
+tables_with()  # Every engine needs the built-in modules, and an import is quicker while the collector is off.
 
 
 class Client:
@@ -114,7 +116,9 @@ class EngineHost:
         self.reachable = True
         if self._used:
             self.log.clear()
+            interpreter = self.engine.scripts.release_interpreter()  # it costs more than all the rest of an engine
             self._make_engine()
+            self.engine.scripts.spare_interpreter = interpreter
 
     def stop_sharing(self) -> None:
         """In a forked process: continue with a new engine of its own. The copied one may be in any state."""

@@ -46,7 +46,10 @@ def _import_all() -> None:
         from pkgutil import walk_packages
 
         from shardkv.extensions import PURE
+        from shardkv.state import late_modules
 
+        for name in late_modules.NAMES:
+            import_module(name)
         for package in _IMPORTED_LATE:
             for module in walk_packages(import_module(package).__path__, f"{package}."):
                 spec = find_spec(module.name)

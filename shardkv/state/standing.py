@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from ..cluster.phases import IS_LOADING, Phase, Reason, ReasonCode, Standing
-from ..cluster.quorum.replies import TOO_FEW_REPLICAS
 from .context import Context
+from .late_modules import quorum_replies
 
 
 def standing(ctx: Context) -> Standing:
@@ -24,5 +24,5 @@ def standing(ctx: Context) -> Standing:
     elif replication.stale and phase is not Phase.GIVEN_UP:
         reason = Reason("it is not in step with its primary", ReasonCode.STALE)
     elif not reason and readiness.lacks_replicas and replication.quorum_acks.waits:
-        reason = TOO_FEW_REPLICAS
+        reason = quorum_replies.TOO_FEW_REPLICAS
     return Standing(phase, reason)

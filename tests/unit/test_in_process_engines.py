@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import gc
+import subprocess
+import sys
+import weakref
 from typing import Any
 
 import pytest
@@ -49,6 +52,7 @@ def observed(client: Any) -> list[Any]:
         client.pubsub_channels(),
         client.info("memory")["number_of_cached_scripts"],
         client.eval("return cjson.encode(1.23456)", 0),
+        client.eval("return {math.random(1e6), redis.call('GET', 'a') == false, #('a'):rep(2e6)}", 0),
     ]
 
 
@@ -59,6 +63,8 @@ def observed(client: Any) -> list[Any]:
         "CLIENT TRACKING ON; GET a; WATCH a; MULTI; SET a 1",
         "CLIENT TRACKING ON BCAST; SET a 1; FLUSHALL; SUBSCRIBE news",
         "EVAL cjson.encode_number_precision(3) 0",
+        "EVAL math.randomseed(5) 0; EVAL redis.setresp(3) 0; EVAL error() 0",
+        "CONFIG SET lua-memory-limit 1mb; EVAL return(1) 0",
         "BLPOP jobs 0",
         "AUTH nobody wrong",
         "CONFIG SET maxmemory 50mb; CONFIG RESETSTAT",
@@ -72,6 +78,36 @@ def test_a_client_cannot_tell_a_reset_engine_from_a_new_one(requests: str) -> No
         connection.send_command(*request.split())
     used.reset()
     assert observed(used.client()) == observed(new.client())
+
+
+def test_a_reset_keeps_the_interpreter_unless_a_script_has_made_it_grow() -> None:
+    server = shardkv.InProcess()
+
+    def interpreter_after(script: str) -> Any:
+        server.reset()
+        client: Any = server.client()
+        assert client.eval(f"{script} return redis.call('INCR', 'a')", 0) == int(client.get("a")) == 1
+        return server._host.engine.scripts._for_eval
+
+    first, engine = interpreter_after(""), weakref.ref(server._host.engine)
+    server.reset()
+    server.client().ping()  # a test without scripts passes it on
+    assert interpreter_after("local all = {} for n = 1, 1e5 do all[n] = 'text' .. n end") is first
+    assert interpreter_after("") is not first
+    gc.collect()
+    assert engine() is None
+
+
+@pytest.mark.parametrize("fake_files", [False, True])
+def test_slow_modules_are_imported_late_except_under_pyfakefs(fake_files: bool) -> None:
+    code = f"""
+import sys, shardkv
+{"import pyfakefs.fake_filesystem_unittest" if fake_files else ""}
+shardkv.client().set("a", 1)
+from shardkv.state.late_modules import NAMES
+print({{name in sys.modules for name in (*NAMES, "shardkv.types.vectors.filters", "lupa")}})
+"""
+    assert subprocess.check_output([sys.executable, "-c", code], text=True, timeout=120) == f"{{{fake_files}}}\n"
 
 
 @pytest.mark.parametrize("options", [{}, {"maxmemory": "50mb"}])

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from ...cluster.orders import SendPublish
 from ...declaration.flags import AtIndex, Flags, KeySpec, KeyUse, Range
 from ...declaration.grammar import maybe, pattern, value
 from ...declaration.reach import Reach
@@ -15,6 +14,7 @@ from ...pubsub.channels import ChannelKind, own_names
 from ...resp.encoder import encode
 from ...resp.replies import NO_REPLY, Encoded, Push, Reply
 from ...state.context import Context
+from ...state.late_modules import orders
 from ...state.ports import CONGESTED, ClusterPort
 from ...state.session import NAME_BYTES, Session
 from ...values.globs import glob
@@ -182,7 +182,7 @@ def _publish(ctx: Context, channel: bytes, message: bytes, *, sharded: bool) -> 
     count = ctx.observers.messages.publish(channel, message, sharded=sharded)
     one_server = ctx.session.mode.hides_cluster and ctx.sharding.stands_alone(ctx.session)
     if ctx.sharding.cluster is not None and not one_server and not ctx.applying_stream:
-        if ctx.sharding.cluster.order(SendPublish(channel, message, sharded)) is CONGESTED and not ctx.inside:
+        if ctx.sharding.cluster.order(orders.SendPublish(channel, message, sharded)) is CONGESTED and not ctx.inside:
             return _wait_for_bus(ctx, ctx.sharding.cluster, count, sharded=sharded)
     else:
         ctx.replication.propagation.add_message(ctx.db, ctx.words)

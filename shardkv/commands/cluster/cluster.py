@@ -5,7 +5,6 @@ Outside cluster mode all subcommands return the same error.
 
 from __future__ import annotations
 
-from ...cluster.admin import describe
 from ...cluster.migration.tasks import info_fields
 from ...cluster.topology.nodes import SLOTS
 from ...declaration.flags import Doc, Flags
@@ -15,6 +14,7 @@ from ...errors import ReplyError
 from ...keyspace.slots import key_slot
 from ...resp.replies import Reply, Verbatim
 from ...state.context import Context
+from ...state.late_modules import describe
 from ...state.ports import ClusterPort
 from ...state.sharding import slot_maps
 

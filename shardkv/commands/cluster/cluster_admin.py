@@ -8,7 +8,6 @@ from __future__ import annotations
 from ipaddress import ip_address
 from typing import Any
 
-from ...cluster import orders
 from ...cluster.voters.replacement import voters_without
 from ...declaration.flags import Flags
 from ...declaration.grammar import block, flag, integer, maybe, one_of, value
@@ -17,6 +16,7 @@ from ...errors import ReplyError, SyntaxFault, WrongSubcommand
 from ...resp.numbers import integer_of, parse_int_or
 from ...resp.replies import OK, Reply
 from ...state.context import Context
+from ...state.late_modules import orders
 from .cluster import after_persisting, cluster_port, count_in_slot
 
 _ADMIN = Flags.ADMIN | Flags.STALE | Flags.NO_ASYNC_LOADING

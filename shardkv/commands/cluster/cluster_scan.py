@@ -11,7 +11,6 @@ import re
 from dataclasses import dataclass
 from typing import Any, Final
 
-from ...cluster.orders import slot_number
 from ...declaration.flags import AtIndex, Flags, KeySpec, KeyUse, Range
 from ...declaration.grammar import integer, maybe, pattern, value
 from ...declaration.spec import command
@@ -20,6 +19,7 @@ from ...keyspace.slot_tags import tag_of_slot
 from ...keyspace.slots import SLOT_COUNT, key_slot
 from ...resp.numbers import parse_int
 from ...state.context import Context
+from ...state.late_modules import orders
 from ..keys.scan import DEFAULT_COUNT, shown
 from ..keys.sort import pattern_slot
 from .cluster import cluster_port
@@ -127,7 +127,7 @@ def _read(ctx: Context, words: list[bytes]) -> _Options:
         elif token == b"SLOT":
             if options.slot is not None:
                 raise ReplyError("ERR SLOT option can only be specified once")
-            options.slot = slot_number(word)
+            options.slot = orders.slot_number(word)
         else:
             raise SyntaxFault
     return options

@@ -7,7 +7,6 @@ from functools import partial
 from itertools import islice
 from typing import Final, TypeAlias
 
-from ...cluster import orders
 from ...cluster.topology.nodes import ranges_of
 from ...declaration.flags import Flags
 from ...declaration.grammar import block, flag, integer, maybe, one_of, value
@@ -18,6 +17,7 @@ from ...observation.slot_stats import METRICS
 from ...resp.numbers import integer_of
 from ...resp.replies import Reply
 from ...state.context import Context
+from ...state.late_modules import orders
 from .cluster import cluster_port, count_in_slot
 
 Metrics: TypeAlias = dict[bytes, Callable[[int], float]]

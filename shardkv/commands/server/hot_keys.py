@@ -7,7 +7,6 @@ from functools import partial
 from itertools import chain, islice
 from typing import Any, Final
 
-from ...cluster.orders import slot_number
 from ...cluster.topology.nodes import ranges_of
 from ...declaration.flags import Flags
 from ...declaration.grammar import block, flag, integer, maybe
@@ -18,6 +17,7 @@ from ...observation.hot_keys import Measurement, Metric
 from ...resp.numbers import parse_int_or
 from ...resp.replies import OK, Simple
 from ...state.context import Context
+from ...state.late_modules import orders
 
 _subcommand: Final = partial(
     command, flags=Flags.ADMIN | Flags.NOSCRIPT, group="server", since="8.6.0", tips=("request_policy:special",)
@@ -83,7 +83,7 @@ def _read_slots(ctx: Context, word: bytes, rest: Iterator[bytes]) -> frozenset[i
     given = list(islice(rest, count))
     if len(given) < count:
         raise ReplyError("ERR not enough slot numbers provided")
-    slots = frozenset(map(slot_number, given))
+    slots = frozenset(map(orders.slot_number, given))
     if len(slots) < count:
         raise ReplyError("ERR duplicate slot number")
     own = _own_slots(ctx)

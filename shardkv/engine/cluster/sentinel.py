@@ -14,9 +14,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
-from ...cluster.clients import front
 from ...cluster.clients.routing import client_port
-from ...cluster.orders import NoteDiscovery
 from ...cluster.settings import Endpoint
 from ...cluster.topology.nodes import FAILING, UNKNOWN_YET, Node
 from ...config.quoting import to_bytes, to_text
@@ -26,6 +24,7 @@ from ...errors import ReplyError
 from ...keyspace.slots import key_slot
 from ...resp.replies import NullArray
 from ...state.context import Context
+from ...state.late_modules import front, orders
 from ...state.session import Session
 
 if TYPE_CHECKING:
@@ -141,7 +140,7 @@ def _sentinel(ctx: Context, words: list[bytes]) -> Any:
         return view.myself.encode()
     assert ctx.sharding.cluster is not None
     if not ctx.sharding.cluster.machine.discovered:
-        ctx.sharding.cluster.order(NoteDiscovery())
+        ctx.sharding.cluster.order(orders.NoteDiscovery())
     if asked == b"masters":
         return [_master(ctx, name) for name in _names(ctx)]
     if words[2] not in _names(ctx):

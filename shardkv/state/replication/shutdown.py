@@ -11,13 +11,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from ...cluster.orders import Resign
 from ...config import Config
 from ...errors import ReplyError
 from ...replication.primary import Phase, Replica
 from ..batch_time import BatchTime
 from ..client_pause import FOREVER, Reason
 from ..clients.sessions import Sessions
+from ..late_modules import orders
 from ..observers.blocking import BlockedClients
 from ..readiness import Readiness
 from ..sharding.sharding import Sharding
@@ -105,7 +105,7 @@ class Stopping:
 
     def _resigns(self, milliseconds: int) -> bool:
         cluster = self._sharding.cluster
-        return cluster is not None and cluster.order(Resign(milliseconds / 1000)) == 1
+        return cluster is not None and cluster.order(orders.Resign(milliseconds / 1000)) == 1
 
     @property
     def _lacks_aof(self) -> bool:

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple
 
-from ...cluster.admin import describe
 from ...resp.encoder import encode
 from ...resp.replies import Encoded, Reply, Verbatim
+from ..late_modules import describe
 
 if TYPE_CHECKING:
     from ...cluster.machine import ClusterMachine
@@ -25,7 +25,10 @@ class SlotMap(NamedTuple):
     uses: Callable[[ClusterView, describe.Seen], object]
 
 
-SLOTS = SlotMap(describe.slots_reply, describe.readable_replicas)
+SLOTS = SlotMap(  # Without the lambdas, ``describe`` would be imported now.
+    lambda view, seen, settings, tls: describe.slots_reply(view, seen, settings, tls),  # noqa: PLW0108
+    lambda view, seen: describe.readable_replicas(view, seen),  # noqa: PLW0108
+)
 SHARDS = SlotMap(
     lambda view, seen, settings, tls: describe.shards_reply(view, seen, settings),
     lambda view, seen: [(each.offset, each.loading) for each in seen.values()],

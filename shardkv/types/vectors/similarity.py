@@ -13,13 +13,13 @@ from ...module import Context
 from ...resp.numbers import INT64_MAX, parse_float, parse_int_or
 from .codes import single
 from .declaration import module
-from .filters import BadFilter, Filter
 from .given import KEY, read_vector
 from .sliced_filter import AT_ONCE_TERMS, with_pauses
 from .value import VectorSet
 
 if TYPE_CHECKING:
     from .codes import Singles
+    from .filters import Filter
 
 _COUNT: Final = 10
 _WIDTH: Final = 100
@@ -85,6 +85,8 @@ def _distance(word: bytes) -> float:
 
 
 def _filter(text: bytes) -> Filter:
+    from .filters import BadFilter, Filter  # slow to import
+
     try:
         return Filter(text)
     except BadFilter as fault:

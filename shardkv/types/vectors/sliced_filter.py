@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator
 from contextlib import suppress
-from typing import Final, TypeVar
+from typing import TYPE_CHECKING, Final, TypeVar
 
-from .filters import Filter
+if TYPE_CHECKING:
+    from .filters import Filter
 
 T = TypeVar("T")
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from ....cluster.migration.tasks import MigrationTask, source_of
-from ....cluster.orders import slot_number
 from ....cluster.topology.nodes import ranges_of, slots_of
 from ....declaration.flags import Flags
 from ....declaration.grammar import block, flag, integer, maybe, one_of, value
@@ -12,6 +11,7 @@ from ....errors import ReplyError
 from ....resp.numbers import parse_int
 from ....resp.replies import OK, Reply
 from ....state.context import Context
+from ....state.late_modules import orders
 from ...keys.keys import Elsewhere
 from ..cluster import cluster_port
 
@@ -53,7 +53,7 @@ def cluster_migration(ctx: Context, words: list[bytes]) -> Reply:
 def _read_ranges(ctx: Context, words: list[bytes]) -> int:
     if len(words) % 2:
         raise ctx.command.arity_error()
-    numbers = [slot_number(word) for word in words]
+    numbers = [orders.slot_number(word) for word in words]
     slots = 0
     for start, end in zip(numbers[::2], numbers[1::2], strict=True):
         if start > end:

@@ -17,7 +17,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from ....cluster import orders
 from ....cluster.migration.tasks import NO_ROOM, is_serving
 from ....cluster.shared.definitions import Definitions
 from ....cluster.topology.nodes import ranges_of
@@ -29,6 +28,7 @@ from ....keyspace.slots import key_slot
 from ....resp.numbers import integer_of, parse_int
 from ....resp.replies import OK, Reply
 from ....state.context import Context
+from ....state.late_modules import orders
 from ....state.ports import SlotJobPort
 from ....state.readiness import NO_REPLICAS
 from ....state.sharding.definitions import adopt, definitions_of
