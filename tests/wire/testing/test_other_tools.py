@@ -136,6 +136,20 @@ def test_it(shardkv_redirect, shardkv_server, count):
     assert "3 passed" in said, said
 
 
+def test_the_fixture_of_the_manual_keeps_the_tests_of_anyio_on_asyncio(tmp_path):
+    [fixture] = [code for code in blocks("docs/testing.md", "python") if "anyio_backend" in code]
+    tests = """
+import asyncio, pytest
+
+@pytest.mark.anyio
+async def test_it(shardkv):
+    await asyncio.sleep(0.001)
+    assert await shardkv.server.async_client().ping()
+"""
+    assert "1 failed, 1 passed" in run(tmp_path, tests, "-p anyio")
+    assert "\n1 passed" in run(tmp_path, tests, "-p anyio", fixture)
+
+
 def test_the_runner_of_the_manual_gives_each_worker_of_django_its_own_engine(tmp_path):
     [runner] = [code for code in blocks("docs/testing.md", "python") if "DiscoverRunner" in code]
     (tmp_path / "runner.py").write_text(runner)
