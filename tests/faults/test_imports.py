@@ -34,9 +34,8 @@ BACKLOG = 1 << 18
 STILL = [f"still:{{{number % TAGS}}}{number}" for number in range(600)]
 #: What the tool may say about these faults.
 CAUSES = re.compile(
-    "of the source have moved|cannot resume from the saved position|the cluster is not healthy|is importing slots"
-    "|already .nothing was changed.; with --replace|failed over or moved slots|which the source lacks"
-    "|differs on the target|has its own|cannot be reached|closed the connection|LOADING"
+    "of the source have moved|has restarted or is another server|the cluster is not healthy|is importing slots"
+    "|failed over or moved slots|would undo what somebody else|cannot be reached|closed the connection|LOADING"
 )
 
 
@@ -167,7 +166,7 @@ def test_an_import_through_faults_ends_with_equal_data(
             faults += [(dice.choice(kinds), side) for side in (old, new)]
         dice.shuffle(faults)
         with writes(old, Random(dice.random())):
-            migration = Migration(old, new, tmp_path, dice, replace=bool(own))
+            migration = Migration(old, new, tmp_path, dice, replace=False)
             try:
                 for fault, side in faults:
                     if dice.random() < 0.7:

@@ -15,7 +15,7 @@ NEW = Address("new", 7000)
 
 def test_a_position_file_is_read_back_and_any_other_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "position"
-    position = Position("old:6379", str(NEW), True, False, (Part(((0, 99), (200, 300)), "1" * 40, 7, 0),))
+    position = Position("old:6379", str(NEW), False, (Part(((0, 99), (200, 300)), "1" * 40, 7, 0),))
     write_position(path, position)
     assert read_position(path, NEW) == position
     assert read_position(path, Address("other", 7000)) is None

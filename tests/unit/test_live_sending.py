@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 from shardkv_cli.client import Reply
 from shardkv_cli.exits import Failure
-from shardkv_cli.live.changes import Cutter
+from shardkv_cli.live.changes import LIBRARIES, Cutter, UnsupportedChange
+from shardkv_cli.live.definitions import batches_of
 from shardkv_cli.live.sending import agrees, batch_of, with_replace
 
 from shardkv.errors import ReplyError
@@ -45,3 +46,18 @@ def test_a_change_is_sound_if_its_keys_were_there(line: str, replies: list[Reply
 def test_functions_may_be_sent_twice(line: str, sent: str) -> None:
     """As after an import that was interrupted."""
     assert with_replace(line.encode().split()) == sent.encode().split()
+
+
+@pytest.mark.parametrize("line", ["#!lua name=lib", "#!js NAME=lib", '#!lua "name=lib"'])
+def test_a_library_is_sent_whatever_its_engine(line: str) -> None:
+    (parcel,) = batches_of((0, [b"FUNCTION", b"LOAD", f"{line}\nlocal name=other".encode()]))
+    assert parcel.names == [(LIBRARIES, b"lib")]
+
+
+@pytest.mark.parametrize(
+    "words", [[b"LOAD", b"#!lua\nlocal name=other"], [b"RESTORE", b"of a later version", b"FLUSH"]]
+)
+def test_libraries_whose_names_cannot_be_read_are_not_sent(words: list[bytes]) -> None:
+    """They could replace or delete somebody else's."""
+    with pytest.raises(UnsupportedChange, match="not known here"):
+        batches_of((0, [b"FUNCTION", *words]))

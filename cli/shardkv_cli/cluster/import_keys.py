@@ -96,8 +96,8 @@ def resolve_roles(command: Callable[..., R]) -> Callable[..., R]:
 @click.option(
     "--replace",
     is_flag=True,
-    help="Overwrite existing keys, and what clients have changed in them. With a URL, also delete those that the "
-    "source lacks, if the import has copied them or began with an empty target.",
+    help="Overwrite what somebody else has written on the target under the source's names. With a URL, that includes "
+    "deleting an imported key that was changed there and that the source has deleted. Other keys always stay.",
 )
 @click.option(
     "--to",

@@ -18,10 +18,13 @@ The same two offsets make a comparison exact while clients write: ``shard_import
 between them with what the target has there. It compares all keys of both sides once, and from then on those that change
 (``rounds``). If a primary of the target restarts, fails over or changes its slots, all keys are compared again.
 
-Every write to the target passes ``gate``, which spares the target's own data. Once the target has caught up, clients
-may use it. So a difference that the stream does not explain stops the import, and a run that resumes first *examines*
-the target: it compares all keys that the stream has left alone, and keeps the others in doubt until then. A target
-that the import does not recognize is examined too.
+``permit`` has the rule about what the import may change, and ``imported_keys`` records the value that it has left under
+each name. Before it changes a key (``gate``), a function library or a search index (``defining``), it reads what the
+target has there. If that is not the recorded value, the key is in doubt, and the import stops unless the source has the
+same. Between a change and the next comparison the value is not known, and counts as the import's own.
+
+The same rule is applied to all keys (``examination``) before a run first writes, before each copy, before it stops at a
+key, and when an unknown server answers as the target. The keys that the source changes meanwhile are in doubt.
 
 A primary that gives slots away deletes their keys, and its stream does not say why. So before a deletion is forwarded,
 the primary is asked for the key. If it redirects because the slot has moved, the import stops.

@@ -35,12 +35,12 @@ class BlessingCopier:
             return
         flags = await primary.ask_ignoring(_GONE, [(database, [b"BLESS", b"GET", key]) for database, key in names])
         parcels = [
-            RequestBatch(key_slot(key), [(database, bless_request(key, blessed=bool(found)))], names=[(database, key)])
+            RequestBatch(key_slot(key), [(database, bless_request(key, blessed=bool(found)))])
             for (database, key), found in zip(names, flags, strict=True)
             if found is not None
         ]
         while parcels:
-            answers = await target.gate.send(parcels)
+            answers = await target.servers.send(parcels)
             failed = [at for at, answer in enumerate(answers) if error_in(answer) not in ("", _GONE)]
             parcels = [parcels[at] for at in failed]
             await target.back_off(parcels, [answers[at] for at in failed])

@@ -12,10 +12,11 @@ from ..cluster.change_options import confirmed, print_lines
 from ..exits import Failure, run
 from ..render import finish, show
 from .display import Display
+from .examination import Examination
 from .feed import Feed
 from .following import Following, ImportProgress
-from .gate import Permit
 from .imported_keys import ImportedKeys, record_path
+from .permit import Permit
 from .plan import ImportPlan, plan_import, usual_position
 from .position import locked
 from .servers import reach
@@ -45,7 +46,7 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
     """Copy a server or cluster into another one, and follow it. Raises Failure."""
     access, outside = _with_long_timeout(access), _with_long_timeout(outside)
     path = options.position or run(lambda: usual_position(source, outside, to, access))
-    plan = run(lambda: plan_import(source, outside, to, access, path, replace=options.replace))
+    plan = run(lambda: plan_import(source, outside, to, access, path))
     print_lines(options.as_json, *_described(plan, source, to))
     if options.dry_run:
         finish("import", "planned", options.as_json, "Nothing was changed (--dry-run).", keys=plan.total)
@@ -54,26 +55,11 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
     display = Display(plan.total, quiet=options.as_json)
 
     async def go() -> Following:
-        imported = ImportedKeys(record_path(path))
-        if plan.continues:
-            imported.load()
-        else:
-            imported.complete()
-        alone, replace = plan.position.alone, options.replace
-        permit = Permit(
-            imported,
-            overwrites=replace or not alone,
-            clears=replace and alone,
-            replace=replace,
-            fills_empty=replace or not plan.position.followed,
-            servers=set(plan.position.servers),
-            uncompared=frozenset(plan.position.uncompared),
-        )
+        permit = _permit(plan, path, replace=options.replace)
         carriers = await _importers(plan, outside, access, permit)
         following = Following(carriers, outside, plan.position, path, display.update)
 
         def in_step(seen: ImportProgress) -> None:
-            imported.complete()
             display.in_step(_moment(seen, source, to, options), follows=not options.wait and options.hold is None)
 
         await following.run(wait=options.wait, hold=options.hold, in_step=in_step)
@@ -88,6 +74,17 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
         lock.release()
 
 
+def _permit(plan: ImportPlan, path: Path, *, replace: bool) -> Permit:
+    """What the earlier runs have recorded. Raises Failure."""
+    position, imported = plan.position, ImportedKeys(record_path(path))
+    imported.load(frozenset(position.uncompared))
+    imported.has_definitions = position.records_definitions
+    if not plan.continues:
+        imported.release()
+    caught_up = position.followed if plan.continues else bool(imported)
+    return Permit(imported, replace, caught_up, set(position.servers), set(position.sources))
+
+
 def _conclude(following: Following, source: Address, to: Address, path: Path, options: ImportOptions) -> None:
     """Print the outcome. Raises Failure if the target is incomplete."""
     standing = following.standing
@@ -96,8 +93,7 @@ def _conclude(following: Following, source: Address, to: Address, path: Path, op
         raise Failure(f"interrupted: {to} does not have everything yet; the same command resumes from here")
     show(*(f"Warning: {warning}." for warning in following.warnings), err=True)
     if following.held:
-        path.unlink(missing_ok=True)  # a later import starts from scratch
-        record_path(path).unlink(missing_ok=True)
+        path.unlink(missing_ok=True)  # A later import starts from scratch, but the record shows what clients delete.
         line = (
             f"Nothing is missing. {source} has paused writes for {options.hold:g} s, of which "
             f"{following.pause_left:.1f} are left: switch the clients to {to} now. "
@@ -134,15 +130,8 @@ def _described(plan: ImportPlan, source: Address, to: Address) -> list[str]:
 
 
 def _question(plan: ImportPlan, source: Address, to: Address, *, replace: bool) -> str:
-    if plan.resumed and replace:
-        return f"Resume the import into {to}, and undo what its clients have written to the imported keys?"
-    if plan.resumed:
-        return f"Resume the import into {to}?"
-    if not plan.there:
-        return f"Copy everything into {to}, and follow {source}?"
-    if plan.continues:
-        return f"Copy everything again into {to}, overwriting its keys, and deleting those that {source} no longer has?"
-    return f"Copy everything into {to}, overwriting keys of the same names there, and follow {source}?"
+    action = f"Resume the import into {to}" if plan.resumed else f"Copy everything into {to}, and follow {source}"
+    return f"{action}{', undoing what others have written to the same keys there' * (replace and plan.there > 0)}?"
 
 
 def _moment(seen: ImportProgress, source: Address, to: Address, options: ImportOptions) -> list[str]:
@@ -164,7 +153,7 @@ async def _importers(
     plan: ImportPlan, outside: Access, access: Access, permit: Permit
 ) -> list[tuple[Shard, ShardImporter]]:
     """One for each primary of the source, each with connections of its own."""
-    position = plan.position
+    position, examination = plan.position, Examination(permit)
     carriers = []
     for shard in plan.source.shards:
         part = position.part(shard.slots)
@@ -174,12 +163,9 @@ async def _importers(
             await reach(plan.target.address, access),
             outside,
             shard.scope,
-            alone=position.alone,
             place=(part.offset, part.database) if part else None,
             permit=permit,
+            examination=examination,
         )
-        carrier.guarded = position.followed and not permit.replace
-        if plan.examines:
-            carrier.examine_first()
         carriers.append((shard, carrier))
     return carriers

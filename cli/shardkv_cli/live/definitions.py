@@ -2,22 +2,20 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from contextlib import suppress
 
-from shardkv.config.quoting import to_bytes
-from shardkv.errors import ReplyError
 from shardkv.persist.rdb.libraries import read_libraries
-from shardkv.scripting.shebang import library_name
 from shardkv.values.corruption import Malformed
 
-from ..exits import Failure
-from .changes import INDEXES, LIBRARIES, Step, UnsupportedChange
+from .changes import INDEXES, LIBRARIES, Change, Step, Treatment, UnsupportedChange
 from .sending import with_replace
 from .servers import RequestBatch
 
 _DROPS = (b"FT._DROPINDEXIFX", b"FT._DROPIFX")
-_OF_ONE_INDEX = (b"FT._CREATEIFNX", b"FT._ALTERIFNX", b"FT.SYNUPDATE")
+#: The name in the first line of a library. The source has checked that line, and the target may have more engines.
+_LIBRARY_NAME = re.compile(rb"""[^\n]*?[\s"']name=["']?(\w+)""", re.IGNORECASE)
 
 
 def flushes_functions(words: list[bytes]) -> bool:
@@ -28,9 +26,10 @@ def flushes_functions(words: list[bytes]) -> bool:
     return False
 
 
-def may_delete_documents(words: list[bytes]) -> bool:
-    """Whether a request drops an index, and may have deleted keys without naming them."""
-    return words[0].upper() in _DROPS and not words[-1].upper().endswith(b"KEEPDOCS")
+def deletes_unnamed_keys(change: Change) -> bool:
+    """Whether a change is a flush, or drops an index and perhaps its documents."""
+    drops = (words for _, words in change.steps if words[0].upper() in _DROPS)
+    return change.treatment is Treatment.EMPTIES or any(not words[-1].upper().endswith(b"KEEPDOCS") for words in drops)
 
 
 def deleting(names: Iterable[bytes]) -> list[RequestBatch]:
@@ -39,8 +38,8 @@ def deleting(names: Iterable[bytes]) -> list[RequestBatch]:
 
 
 def batches_of(step: Step) -> list[RequestBatch]:
-    """Requests that can be repeated, each with the one library or index that it changes. A flush is left out. Raises
-    UnsupportedChange."""
+    """Requests that can be repeated, each with the one library or index that it creates, replaces or deletes. New
+    fields and synonyms overwrite nothing, so they name no index. A flush is left out. Raises UnsupportedChange."""
     database, words = step
     match [word.upper() for word in words[:2]]:
         case [b"FUNCTION", b"LOAD"]:
@@ -54,7 +53,7 @@ def batches_of(step: Step) -> list[RequestBatch]:
         case [command, _] if command in _DROPS:
             request = [b"FT._DROPINDEXIFX", words[1], b"_FORCEKEEPDOCS"]
             return [RequestBatch(None, [(database, request)], names=[(INDEXES, words[1])])]
-        case [command, _] if command in _OF_ONE_INDEX:
+        case [b"FT._CREATEIFNX", _]:
             return [RequestBatch(None, [step], names=[(INDEXES, words[1])])]
     return [RequestBatch(None, [step])]
 
@@ -74,7 +73,6 @@ def _loading(codes: Iterable[bytes]) -> list[RequestBatch]:
 
 
 def _name_of(code: bytes) -> bytes:
-    try:
-        return to_bytes(library_name(code)[0])
-    except ReplyError as error:
-        raise Failure(f"a function library of the source cannot be read: {error.text}") from None
+    if found := _LIBRARY_NAME.match(code):
+        return found[1]
+    raise UnsupportedChange("the source has loaded a function library in a format that is not known here")

@@ -109,6 +109,11 @@ class Feed:
         if self._stream is not None:
             await trio.aclose_forcefully(self._stream)  # the next read detects the loss
 
+    async def start_over(self) -> None:
+        """Ask for a new snapshot. Call this only while the feed is online."""
+        self.history, self.online = "", False
+        await self.reconnect()
+
     async def run(self) -> None:
         """Run until cancelled. Raises Failure if the primary refuses replication or stays unreachable."""
         todo: deque[Effect] = deque()

@@ -19,7 +19,6 @@ from ..client import connect
 from ..exits import Failure, first_of
 from ..waiting import until
 from .functions import match_functions
-from .imported_keys import fingerprint
 from .pausing import pausing
 from .position import Part, Position, write_position
 from .reading import place_in
@@ -96,6 +95,7 @@ class Following:
         show: Callable[[ImportProgress], None],
     ) -> None:
         self._gauges = [LagMeter(shard, carrier) for shard, carrier in carriers]
+        self._permit = carriers[0][1].permit
         self._access = access
         self.position = position
         self._path = path
@@ -133,7 +133,6 @@ class Following:
                 nursery.start_soon(self._save_on)
                 nursery.start_soon(self._stop_on_signal, nursery.cancel_scope)
                 standing = await self._until(lambda seen: seen.in_step)
-                self._note_caught_up()
                 in_step(standing)
                 if hold is not None:
                     await self._hold(hold)
@@ -146,16 +145,12 @@ class Following:
                         await self._verify()
                 nursery.cancel_scope.cancel()
             finally:
-                uncompared = {fingerprint(name) for gauge in self._gauges for name in gauge.carrier.uncompared}
-                self.position = replace(self.position, uncompared=tuple(uncompared.union(self.position.uncompared)))
                 self.save()
 
     def _note_caught_up(self) -> None:
         """From now on, clients may be using the target."""
-        self.position = replace(self.position, followed=True, uncompared=())
-        for gauge in self._gauges:
-            permit, gauge.carrier.guarded = gauge.carrier.permit, True
-            permit.clears, permit.fills_empty, permit.uncompared = False, False, frozenset()
+        self._permit.caught_up, self._permit.has_restarted = True, False
+        self._permit.imported.drop_unseen()
 
     async def _stop_on_signal(self, scope: trio.CancelScope) -> None:
         """Stop gracefully on a signal, so that the position is saved. A second signal skips the last comparison."""
@@ -178,9 +173,17 @@ class Following:
         for gauge in self._gauges:
             place, carrier = gauge.carrier.place, gauge.carrier
             if place is not None and carrier.feed.history:
+                self._permit.sources.add(carrier.feed.history)
                 parts.append(Part(gauge.shard.slots, carrier.feed.history, *place))
-        servers = tuple(sorted(self._gauges[0].carrier.permit.servers))
-        self.position = replace(self.position, parts=tuple(parts), servers=servers)
+        permit = self._permit
+        self.position = replace(
+            self.position,
+            followed=permit.caught_up,
+            parts=tuple(parts),
+            servers=tuple(sorted(permit.servers)),
+            sources=tuple(sorted(permit.sources)),
+            uncompared=() if permit.imported.has_values else self.position.uncompared,
+        )
         write_position(self._path, self.position)
 
     # ---- progress
@@ -189,6 +192,8 @@ class Following:
         """Poll until a condition holds."""
         while True:
             self.standing = standing = self._sum()
+            if standing.in_step:
+                self._note_caught_up()
             self._show(standing)
             if holds(standing):
                 return standing
@@ -234,7 +239,8 @@ class Following:
         while [carrier for carrier in carriers if not carrier.has_compared(began)]:
             if paused and not all(carrier.whole for carrier in carriers):
                 raise Failure(
-                    "the target has restarted, failed over or moved slots, so all keys must be compared again"
+                    "the target has restarted, failed over or moved slots, or another client has written to it, so all "
+                    "keys must be compared again"
                 )
             await trio.sleep(POLL_SECONDS)
         return trio.current_time() - began
@@ -242,11 +248,11 @@ class Following:
     async def _verify(self, *, paused: bool = False) -> None:
         """Compare the latest writes and the functions. Raises Failure."""
         await self._compare_changes(paused=paused)
-        sources, first = [gauge.shard.address for gauge in self._gauges], self._gauges[0].carrier
-        target = first.target
-        self.warnings += await match_functions(sources, self._access, target.places, target.access, first.permit)
+        sources, target = [gauge.shard.address for gauge in self._gauges], self._gauges[0].carrier.target
+        self.warnings += await match_functions(sources, self._access, target.places, target.access, self._permit)
+        self.warnings += sorted(self._permit.warnings)
         if kept := sum(gauge.carrier.kept for gauge in self._gauges):
-            self.warnings.append(f"the target keeps {kept} key(s) that the source lacks, because they count as its own")
+            self.warnings.append(f"the target keeps {kept} key(s) that the source lacks and the import has not written")
         self.standing, self.verified = self._sum(), True
 
     async def _hold(self, seconds: float) -> None:

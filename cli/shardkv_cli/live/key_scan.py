@@ -7,7 +7,7 @@ from collections import deque
 from shardkv.keyspace.slots import key_slot
 
 from ..address import Address
-from .imported_keys import ImportedKeys
+from .imported_keys import ImportedKeys, State
 from .primary import Primary
 from .rounds import Rounds
 from .target import Target
@@ -20,8 +20,7 @@ class KeyScan:
         self, primary: Primary, target: Target, scope: frozenset[int] | None, imported: ImportedKeys, history: str
     ) -> None:
         self.history = history
-        self.kept = 0  #: the keys of the target that were not imported
-        self.takes_own_keys = False  #: those are compared too
+        self.kept = 0  #: the keys that only the target has, and that stay there
         self._primary = primary
         self._target = target
         self._scope = scope
@@ -48,9 +47,9 @@ class KeyScan:
         names = [name for name in names if self._scope is None or key_slot(name[1]) in self._scope]
         if place:
             lacking = await self._primary.lacking(names)
-            names = [name for name in lacking if self.takes_own_keys or self._imported.has_written(name)]
+            names = [name for name in lacking if self._imported.state(name) not in (State.UNKNOWN, State.RELEASED)]
             self.kept += len(lacking) - len(names)
-        rounds.add(names, only_on_target=place is not None)
+        rounds.add(names)
         self._cursor = cursor
         if cursor == b"0":
             del self._databases[0]

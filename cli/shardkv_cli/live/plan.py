@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 from contextlib import suppress
 from dataclasses import dataclass
+from glob import escape
 from pathlib import Path
 from time import time
 
@@ -14,24 +15,21 @@ from ..access import Access
 from ..address import Address
 from ..client import connect
 from ..cluster.view import parse_info
-from ..exits import Failure, Unchanged
-from .gate import ids_of
+from ..exits import Unchanged
 from .position import Position, read_position, usual_path
-from .servers import Servers, keys_by_database, reach
+from .servers import Servers, ids_of, keys_by_database, reach
 from .source import Source, examine
 
 
 @dataclass(frozen=True, slots=True)
 class ImportPlan:
-    """``there``: how many keys the target has. ``continues``: an earlier run from the same source has written to it.
-    ``examines``: all keys are compared before the first write."""
+    """``there``: how many keys the target has. ``continues``: an earlier run from the same source has written to it."""
 
     source: Source
     target: Servers
     position: Position
     there: int
     continues: bool = False
-    examines: bool = False
 
     @property
     def resumed(self) -> bool:
@@ -50,15 +48,12 @@ class _Contents:
     which one of them has run at least."""
 
     keys: int = 0
-    functions: bool = False
     runs: frozenset[str] = frozenset()
     ids: frozenset[str] = frozenset()
     uptime: int = 0
 
 
-async def plan_import(
-    source: Address, outside: Access, to: Address, access: Access, path: Path, *, replace: bool
-) -> ImportPlan:
+async def plan_import(source: Address, outside: Access, to: Address, access: Access, path: Path) -> ImportPlan:
     """Inspect both sides and an earlier run's position in ``path``. Raises Failure if the import is not possible."""
     seen = await examine(source, outside)
     target = await reach(to, access)
@@ -66,55 +61,43 @@ async def plan_import(
     if there.runs & seen.runs:
         raise Unchanged(f"{source} and {to} are the same server")
     earlier = read_position(path, to, target.members)
-    is_known = earlier is not None and _is_same_target(earlier, there, path)
-    is_empty = not (there.keys or there.functions)
-    if earlier is not None and earlier.servers and is_empty and not is_known:
-        earlier = None  # The target has restarted without its data.
-    if earlier is not None and not (_fits(earlier, seen) or _is_from(earlier, source, seen)):
-        earlier = None
     ids = tuple(sorted(there.ids))
-    if earlier is not None and _fits(earlier, seen) and (is_known or not replace):
-        examines = not replace and (earlier.followed or not (is_known and earlier.servers))
-        resumed = dataclasses.replace(earlier, servers=ids if is_known else earlier.servers)
-        return ImportPlan(seen, target, resumed, there.keys, continues=True, examines=examines)
-    alone = earlier is not None and earlier.alone and is_known
-    # An interrupted run may have left some of the source's keys, which no client can depend on yet.
-    begun = earlier is not None and alone and not earlier.followed
-    if not (is_empty or begun or replace):
-        what = f"{there.keys} key(s)" if there.keys else "functions"
-        raise Failure(
-            f"{to} has {what} already (nothing was changed); with --replace the data of {source} overwrites entries "
-            "of the same name" + (", and imported keys that it no longer has are deleted" if earlier else "")
-        )
-    position = Position(str(source), str(to), alone or not there.keys, False, (), ids)
-    return ImportPlan(seen, target, position, there.keys, continues=earlier is not None)
+    if earlier is None or not _is_from(earlier, source, seen):
+        position = Position(str(source), str(to), False, (), ids, tuple(sorted(seen.runs)))
+        return ImportPlan(seen, target, position, there.keys)
+    position = dataclasses.replace(
+        earlier,
+        parts=earlier.parts if _fits(earlier, seen) else (),
+        servers=earlier.servers or (ids if _has_run_since(path, there) else ()),
+        sources=earlier.sources or tuple(part.history for part in earlier.parts),
+    )
+    return ImportPlan(seen, target, position, there.keys, continues=True)
 
 
-def _is_same_target(earlier: Position, there: _Contents, path: Path) -> bool:
-    """Whether an earlier run has written to this target. Without ids, it must have been running when that run ended."""
-    if earlier.servers:
-        return not there.ids.isdisjoint(earlier.servers)
+def _has_run_since(path: Path, there: _Contents) -> bool:
+    """Position files before 0.10.0 have no ids. The target is the same if it was running when the file was saved."""
     with suppress(OSError):
         return there.uptime > abs(time() - path.stat().st_mtime)
     return False
 
 
 async def usual_position(source: Address, outside: Access, to: Address, access: Access) -> Path:
-    """The default position file. An earlier run may have named another node of the target. Raises Failure."""
+    """The default position file. An earlier run may have named other nodes. Raises Failure."""
     seen, members = await examine(source, outside), (await reach(to, access)).members
-    for path in map(usual_path, (to, *members)):
-        earlier = read_position(path, to, members)
-        if earlier is not None and _is_from(earlier, source, seen):
-            return path
-    return usual_path(to)
+    for member in (to, *members):
+        plain = usual_path(member)
+        for path in (plain, *sorted(plain.parent.glob(f"{escape(plain.stem)}-from-*.json"))):
+            earlier = read_position(path, to, members)
+            if earlier is not None and _is_from(earlier, source, seen):
+                return path
+    return usual_path(to, source)
 
 
 def _is_from(earlier: Position, source: Address, seen: Source) -> bool:
     """Whether an earlier run had the same source, although it may have named another of its nodes."""
-    histories = {history for shard in seen.shards for history in shard.histories}
-    return earlier.source in map(str, (source, *seen.shards[0].known)) or any(
-        part.history in histories for part in earlier.parts
-    )
+    ids = seen.runs.union(*(shard.histories for shard in seen.shards))
+    known = (*earlier.sources, *(part.history for part in earlier.parts))
+    return earlier.source in map(str, (source, *seen.shards[0].known)) or not ids.isdisjoint(known)
 
 
 def _fits(earlier: Position, seen: Source) -> bool:
@@ -134,7 +117,6 @@ async def _contents(target: Servers, access: Access, highest: int) -> _Contents:
             found.ids |= ids_of(text, await client.text("CLUSTER", "NODES") if target.clustered else "")
             found.uptime = max(found.uptime, int(facts.get("uptime_in_seconds", "0")) - 1)  # It is rounded.
             found.keys += sum(keys_by_database(text).values())
-            found.functions = found.functions or bool(await client.ask("FUNCTION", "LIST"))
             if highest and isinstance(await client.call("SELECT", highest), ReplyError):
                 raise Unchanged(
                     f"the source has keys in database {highest}, and {place} has no such database; start shardkv "

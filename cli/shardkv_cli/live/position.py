@@ -28,27 +28,29 @@ class Part:
 
 @dataclass(frozen=True, slots=True)
 class Position:
-    """``alone``: the target was empty when the import began. ``followed``: it has been in sync before, so clients may
-    have switched to it. ``servers``: the ids by which the import knows it, since 0.10.0.
-    ``uncompared``: the fingerprints of the keys that the stream had changed since their last comparison."""
+    """``followed``: the target has been in sync before, so clients may have switched to it. ``servers`` and
+    ``sources``: the ids by which the import knows the target and the source, since 0.10.0 and 0.11.0. ``uncompared``:
+    only 0.10.0 has listed the hashes of the keys that the stream had changed since their last comparison."""
 
     source: str
     target: str
-    alone: bool
     followed: bool
     parts: tuple[Part, ...]
     servers: tuple[str, ...] = ()
+    sources: tuple[str, ...] = ()
     uncompared: tuple[str, ...] = ()
+    records_definitions: bool = True  #: versions before 0.10.0 recorded no function libraries and search indexes
 
     def part(self, slots: Ranges) -> Part | None:
         """The part for the primary with these slots."""
         return next((part for part in self.parts if part.slots == slots), None)
 
 
-def usual_path(target: Address) -> Path:
-    """The default position file for an import into ``target``. Raises Failure."""
+def usual_path(target: Address, source: Address | None = None) -> Path:
+    """The default position file for an import into ``target``. Before 0.11.0 its name lacked the source. Raises
+    Failure."""
     home = os.environ.get("XDG_STATE_HOME") or "~/.local/state"
-    name = str(target).replace(":", "-").strip("[]")
+    name = "-from-".join(str(place).replace(":", "-").strip("[]") for place in (target, source) if place)
     try:
         return Path(home, "shardkv", f"import-{name}.json").expanduser()
     except RuntimeError:  # a user without a passwd entry, as in some containers
@@ -64,8 +66,12 @@ def read_position(path: Path, target: Address, members: Sequence[Address] = ()) 
             Part(_ranges(part["slots"]), str(part["history"]), int(part["offset"]), int(part["database"]))
             for part in document.pop("parts")
         ]
-        servers, uncompared = (tuple(map(str, document.pop(name, ()))) for name in ("servers", "uncompared"))
-        position = Position(**document, parts=tuple(parts), servers=servers, uncompared=uncompared)
+        document.setdefault("records_definitions", "servers" in document)
+        servers, sources, uncompared = (
+            tuple(map(str, document.pop(name, ()))) for name in ("servers", "sources", "uncompared")
+        )
+        document.pop("alone", None)  # Versions before 0.11.0 noted whether the target was empty.
+        position = Position(**document, parts=tuple(parts), servers=servers, sources=sources, uncompared=uncompared)
     except FileNotFoundError:
         return None
     except OSError as error:

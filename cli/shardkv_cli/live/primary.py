@@ -22,6 +22,7 @@ from .servers import (
     RequestBatch,
     Servers,
     error_in,
+    ids_of,
     is_temporary,
     keys_by_database,
     page_in,
@@ -69,6 +70,11 @@ class Primary:
         """Its replication offset."""
         (info,) = await self.ask(_INFO)
         return await self._offset_in(info)
+
+    async def ids(self) -> set[str]:
+        """Its run id and replication ids. It keeps one of them unless it restarts without a snapshot."""
+        (info,) = await self.ask((0, [b"INFO", b"server", b"replication"]))
+        return ids_of(text_of(info))
 
     async def statistics(self) -> tuple[int, str]:
         """Its replication offset, and its INFO commandstats at that offset."""

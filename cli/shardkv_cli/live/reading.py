@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import cache
-from math import inf
 from typing import Any, Final, NamedTuple
 
 from shardkv.commands.server.digest import digest_value
@@ -15,8 +14,9 @@ from shardkv.persist.rdb import opcodes
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.module_codec import module_id
 from shardkv.persist.rdb.packing import Packing
-from shardkv.persist.rdb.payload import dump_packed, load, unsealed
+from shardkv.persist.rdb.payload import dump, dump_packed, load, unsealed
 from shardkv.values.hashes import HashValue
+from shardkv.values.hyperloglog import is_sketch
 from shardkv.values.lists import ListValue
 from shardkv.values.sets import SetValue
 from shardkv.values.streams.value import StreamValue
@@ -32,6 +32,8 @@ from .changes import Name, Step
 GONE: Final = -2
 #: A payload's footer: two bytes of format version and eight of checksum.
 FOOTER: Final = 10
+#: Where a HyperLogLog caches its count.
+_CACHED_COUNT: Final = slice(8, 16)
 _CONFIG: Final = Config()
 _NOWHERE: Final = Database(0, bytearray(SLOT_COUNT))  # a digest asks a database whether the key expires
 
@@ -41,6 +43,11 @@ class Value(NamedTuple):
 
     payload: bytes
     expires_at: int
+
+
+def text_value(text: bytes) -> Value:
+    """A string without expiry, which stands for something that is not a key."""
+    return Value(dump(text, _CONFIG), -1)
 
 
 def module_prefix(type_name: str) -> bytes:
@@ -83,32 +90,42 @@ def equal_at(time: float, one: Value | None, other: Value | None) -> bool:
 
 
 def _content_at(time: float, value: Value | None) -> object:
-    """What is compared of a key, or None if it has expired. The digest alone would leave out the expiry times of hash
-    fields, and consumer groups."""
+    """What is compared of a key, or None if it has expired."""
     if value is None or 0 <= value.expires_at <= time:
         return None
-    held = _decoded(value.payload)
-    content: object
+    content = content_of(decoded(value.payload), time)
+    return (content, value.expires_at) if content else None
+
+
+def content_of(held: Any, time: float) -> object:
+    """What clients can see of a decoded value at this time. Reading a value does not change that. The digest alone
+    would leave out the expiry times of hash fields, and consumer groups."""
+    ends = element_expiries(held)
     match held:
         case HashValue():
-            ends = held.expiries()
-            content = {field: (text, ends.get(field)) for field, text in held.items() if ends.get(field, inf) > time}
-        case ListValue():
-            content = list(held)
-        case SetValue():
-            ends = held.expiries() if isinstance(held, TimedSet) else {}
-            content = {(member, ends.get(member)) for member in held if ends.get(member, inf) > time}
-        case ZSetValue():
-            content = dict(held.items())
-        case StreamValue():
-            groups = {
-                name: (group.last_id, {id: delivery.owner.name for id, delivery in group.pending.items()})
-                for name, group in held.groups.items()
+            return {
+                name: (text, ends.get(name)) for name, text in held.items() if name not in ends or ends[name] > time
             }
-            content = list(held.digest_items()), held.last_id, groups
-        case _:
-            content = digest_value(_NOWHERE, b"", held)
-    return (content, value.expires_at) if content else None
+        case ListValue():
+            return list(held)
+        case SetValue():
+            return {member: ends.get(member) for member in held if member not in ends or ends[member] > time}
+        case ZSetValue():
+            return {member: score + 0.0 for member, score in held.items()}  # Some encodings turn -0 into 0.
+        case StreamValue():
+            groups = sorted(
+                (name, group.last_id, sorted((id, delivery.owner.name) for id, delivery in group.pending.items()))
+                for name, group in held.groups.items()
+            )
+            return list(held.digest_items()), held.last_id, groups
+        case bytes() | bytearray() if is_sketch(held):  # PFCOUNT writes the count into the string.
+            return held[: _CACHED_COUNT.start], held[_CACHED_COUNT.stop :]
+    return digest_value(_NOWHERE, b"", held)
+
+
+def element_expiries(held: Any) -> Mapping[bytes, int]:
+    """When the fields or members of a decoded value expire, if they do."""
+    return held.expiries() if isinstance(held, HashValue | TimedSet) else {}
 
 
 @cache
@@ -123,10 +140,11 @@ def _with_built_in_types() -> Config:
 
 def digest_of(payload: bytes) -> bytes:
     """The DEBUG DIGEST-VALUE of a value without expiry. Raises Failure for one that cannot be read here."""
-    return digest_value(_NOWHERE, b"", _decoded(payload))
+    return digest_value(_NOWHERE, b"", decoded(payload))
 
 
-def _decoded(payload: bytes) -> Any:
+def decoded(payload: bytes) -> Any:
+    """The value in a payload. Raises Failure."""
     body = unsealed(payload)
     try:
         if body is None:

@@ -19,7 +19,7 @@ from ..cluster.change_options import primaries_of
 from ..cluster.migration.plan import slots_of
 from ..cluster.owners import members_of, survey_owners
 from ..cluster.survey import NodeReport, Survey
-from ..cluster.view import key_counts, parse_info
+from ..cluster.view import key_counts, parse_info, parse_nodes
 from ..exits import Failure, Unchanged
 from .changes import Name, Step
 
@@ -236,6 +236,13 @@ class Servers:
 def text_of(reply: Reply) -> str:
     """The reply of INFO or CLUSTER NODES."""
     return reply.decode("utf-8", "replace") if isinstance(reply, bytes) else ""
+
+
+def ids_of(info: str, nodes: str = "") -> set[str]:
+    """What identifies a server, from its INFO and CLUSTER NODES. Some of it stays through a restart or a failover."""
+    facts = parse_info(info)
+    ids = {facts.get(name, "") for name in ("run_id", "master_replid", "master_replid2")}
+    return {each for each in ids if each.strip("0")} | {line.id for line in parse_nodes(nodes)}
 
 
 def page_in(answer: Answer, database: int, place: object) -> tuple[bytes, list[Name]]:

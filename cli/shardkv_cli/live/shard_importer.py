@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Collection
+from contextlib import suppress
+from itertools import chain, islice
 from time import time
 from typing import Final
 
@@ -16,13 +17,16 @@ from ..exits import Failure
 from ..module_data import requests_for
 from .blessings import BlessingCopier
 from .changes import Change, Cutter, Name, Place, Treatment, UnsupportedChange, deleted_by, shown, written_by
-from .compaction_rules import refuse_losing_rules
-from .definitions import may_delete_documents
+from .compaction_rules import Compactions, refuse_losing_rules
+from .defining import define
+from .definitions import deletes_unnamed_keys
 from .doubts import Doubts
+from .examination import Examination
 from .feed import PAUSE, Feed, Snapshot
-from .gate import OWN_DATA, REPLACE_ADVICE, Permit, described
-from .imported_keys import AllKeys, ImportedKeys, fingerprint
+from .imported_keys import State
 from .key_scan import KeyScan
+from .older_records import presume_changed, presume_keys
+from .permit import Permit, Verdict, soon
 from .primary import Primary, SourceChanged
 from .reading import Value, equal_at
 from .rounds import Rounds
@@ -37,16 +41,14 @@ PORTION_BYTES: Final = 4 << 20
 #: The range of batch sizes for reading keys. Larger batches finish sooner but block the source longer.
 KEYS_READ: Final = range(20, 1001)
 READ_BYTES: Final = 4 << 20
-#: The milliseconds by which clocks may differ: a key that expires so soon may be gone on one side already.
-SOON: Final = 5000
 #: How often a shard looks whether the others have finished their examination.
 POLL_SECONDS: Final = 0.05
+#: How long a run that ends may take to record the results of its last changes.
+LAST_READ_SECONDS: Final = 5.0
 
 
 class ShardImporter:
-    """``scope``: the primary's slots, None for a standalone server. ``alone``: the target holds only data from the
-    source. ``place``: where an earlier run stopped. ``permit``: what may be changed on the target. Without it, that
-    follows from ``alone`` and from the ``imported`` keys."""
+    """``scope``: the primary's slots, None for a standalone server. ``place``: where an earlier run stopped."""
 
     def __init__(
         self,
@@ -55,14 +57,13 @@ class ShardImporter:
         access: Access,
         scope: frozenset[int] | None,
         *,
-        alone: bool,
         place: Place | None,
-        imported: ImportedKeys | None = None,
-        permit: Permit | None = None,
+        permit: Permit,
+        examination: Examination,
     ) -> None:
         self.feed = feed
         self.scope = scope
-        self.guarded = False  #: the target may be in use, so only the source's stream may change its data
+        self.permit = permit
         self.copying = place is None  #: the snapshot is not restored yet
         self.copied = 0
         self.compared = 0
@@ -70,41 +71,32 @@ class ShardImporter:
         self.kept = 0  #: the target's own keys
         self.target = target
         self.whole = False  #: all was copied and compared
-        self._permit = permit or Permit(imported or (AllKeys() if alone else ImportedKeys()), overwrites=True)
-        self._target = Target(target, self._permit)
+        self._target = Target(target, permit)
         self._primary = Primary(feed, access, clustered=scope is not None, scope=scope)
-        self._alone = alone
-        self._imported = self._permit.imported
+        self._imported = permit.imported
+        self._examination = examination
+        examination.awaited.add(self)
+        self._source_ids: set[str] = set()
+        self._target_runs: set[str] = set()
+        self._emptied = permit.emptied  #: as of the last copy
         self._cutter = Cutter(*place) if place is not None else None
         self._changes: deque[Change] = deque()
         self._under_way: list[Change] = []  #: sent to the target but not confirmed
-        self._later: list[Change] = []  #: changes for all nodes, applied after the restore
-        self._postponed: list[Change] = []  #: changes of functions and indexes, applied after the examination
+        self._later: list[Change] = []  #: changes without keys, applied after the examination and the restore
+        self._compactions = Compactions()
         self._blessings = BlessingCopier()
         self._doubts = Doubts()
         self._watched: dict[Name, int] = {}  #: keys that are being read, with the end of their latest change
-        self._resumes = place is not None  #: what came up to now may have been applied by an earlier run
-        self._doubt_until = 0
         self._at_once = KEYS_READ[0] * 10
         self._rounds = Rounds()
         self._vectors = VectorUpdates()
         self._scan: KeyScan | None = None  #: while the running round compares all keys
 
     @property
-    def permit(self) -> Permit:
-        """What may be changed on the target."""
-        return self._permit
-
-    @property
     def offset(self) -> int:
         """The target has everything up to here."""
         place = self.place
         return 0 if place is None else place[0]
-
-    @property
-    def uncompared(self) -> set[Name]:
-        """The keys that the source's stream has changed since they were last compared."""
-        return self._rounds.uncompared
 
     @property
     def in_doubt(self) -> int:
@@ -114,9 +106,9 @@ class ShardImporter:
     @property
     def place(self) -> Place | None:
         """The offset and database from which another run can resume, if there is one yet."""
-        if self._cutter is None or self.copying or self.feed.snapshot is not None:
+        if self._cutter is None or self.copying or self.feed.snapshot is not None or self._needs_new_copy:
             return None
-        waiting = [changes[0].begin for changes in (self._under_way, self._postponed, self._changes) if changes]
+        waiting = [changes[0].begin for changes in (self._under_way, self._later, self._changes) if changes]
         return min(self._now(), self._doubts.since or self._now(), *waiting)
 
     async def has(self, offset: int) -> bool:
@@ -144,19 +136,28 @@ class ShardImporter:
                     continue
                 except UnsupportedChange as error:
                     self._cutter = None  # a run that resumed would only meet the same command again
-                    raise Failure(f"{error}; run the import again, with --replace") from None
+                    raise Failure(f"{error}; run the import again") from None
         finally:
             with trio.CancelScope(shield=True):
+                with trio.move_on_after(LAST_READ_SECONDS), suppress(Failure):
+                    await self._record_last_changes()
                 await self._target.servers.aclose()
                 await self._primary.aclose()
 
+    async def _record_last_changes(self) -> None:
+        """Read the keys that were changed and not compared, so that the next run notices a client's writes to them."""
+        unanswered = {name for change in self._under_way for name in change.names}.union(self._doubts)
+        names = self._rounds.changed.union(self._rounds.left).intersection(self._target.gate.recent) - unanswered
+        left = [name for name in names if self._imported.state(name) is State.CHANGING]
+        if not left or self._target.distrusted:
+            return
+        await self._target.servers.aclose()  # A cancelled request may have left its reply there.
+        for at in range(0, len(left), self._at_once):
+            found = await self._target.read(left[at : at + self._at_once])
+            if await self._target.confirm():
+                self._imported.note(found)
+
     async def _turn(self) -> None:
-        # The snapshot is left untaken, because the old position is invalid now.
-        if (self.guarded or self._permit.examining) and self.feed.snapshot is not None:
-            raise Failure(
-                f"{self.feed.address} cannot resume from the saved position, and a full copy would overwrite the "
-                "target's data, and delete keys that the source lacks. " + REPLACE_ADVICE
-            )
         snapshot = self.feed.take_snapshot()
         if snapshot is not None:
             with snapshot.file:
@@ -164,24 +165,35 @@ class ShardImporter:
             self._primary.note_progress()
         if self._cutter is None or not self.feed.online:
             await trio.sleep(PAUSE / 4)
-            return
-        if self._resumes:
-            self._doubt_until = await self._primary.offset()
-            self._resumes = False
+        elif self in self._examination.awaited:
+            await self._examine()
+        elif self._needs_new_copy:
+            self._cutter, self.whole = None, False
+            await self.feed.start_over()
+        elif self._is_comparison_outdated:
+            await self._look_at_target()
+            if self._target.ids.isdisjoint(self.permit.servers):
+                self._examination.awaited.add(self)
+            else:
+                self.permit.servers |= self._target.ids
+        else:
+            await self._follow()
+
+    async def _follow(self) -> None:
+        """Apply the stream, and take a step with the keys in doubt and with the comparison. Raises SourceChanged."""
         self._pull()
-        if not await self._may_write():
-            await self._examine_on()
-            return
-        await self._apply_postponed()
+        while self._later:
+            await self._apply_keyless(self._later[0])
+            del self._later[0]
         await self._advance()
         self.feed.acknowledge(self.offset)
         if self._doubts:
             await self._recopy()
-        if self._target.distrusted or (self._scan is not None and self._scan.history != self.feed.history):
-            self._compare_all_again()
+        if self in self._examination.awaited:
+            return
         if self._rounds.is_due(trio.current_time()) and len(self._doubts) < KEYS_READ[-1]:
             await self._compare_on()
-        elif not self._doubts:
+        elif not (self._doubts or self._target.distrusted):
             await self.feed.more(1.0)
         self._primary.note_progress()
 
@@ -191,51 +203,48 @@ class ShardImporter:
 
     # ---- the snapshot
 
+    @property
+    def _needs_new_copy(self) -> bool:
+        """Whether the target was emptied. Rereading would not do: only a snapshot has indexes and compaction rules."""
+        return self._emptied != self.permit.emptied
+
     async def _copy(self, snapshot: Snapshot) -> None:
-        self.copying, self._resumes, self._doubt_until = True, False, 0
+        self.copying, self.copied = True, 0
         self._compare_all_again()
-        self.copied = 0
         self._doubts.clear()
         self._changes.clear()
         self._later.clear()
-        self._postponed.clear()
-        self._cutter = None
-        before = await self._target.names(self.scope)
+        self._under_way = []
         restores = Restores(snapshot.file, valkey=self._target.servers.valkey)
+        entries = iter(restores)
+        first = list(islice(entries, 1))  # The database in which the stream continues is known by then.
+        self._cutter = Cutter(snapshot.offset, restores.selected)
+        await self._examine()
+        self._emptied = self.permit.emptied
         parcels: list[RequestBatch] = []
         size = 0
-        for name, request in restores:
+        for name, request in chain(first, entries):
             if not self._is_in_scope(name):
                 continue
-            before.discard(name)
             parcels.append(RequestBatch(key_slot(name[1]), [(name[0], request)], names=[name]))
             size += len(request[3])
             if len(parcels) >= PORTION or size >= PORTION_BYTES:
-                await self._restore(parcels, snapshot, restores)
+                await self._restore(parcels)
                 parcels, size = [], 0
-        await self._restore(parcels, snapshot, restores)
-        self._doubt_imported(before, (snapshot.offset, restores.selected))  # left by an earlier copy
+        await self._restore(parcels)
         for code in restores.libraries:
-            await self._target.everywhere((0, [b"FUNCTION", b"LOAD", b"REPLACE", code]))
+            await define(self._target, (0, [b"FUNCTION", b"LOAD", b"REPLACE", code]))
         for request in requests_for(restores.module_data, replace=False):
-            await self._target.everywhere((0, request))
-        for change in self._later:
-            await self._apply_keyless(change)
+            await define(self._target, (0, request))
+        self._compare_all_again()  # That also finds the keys of an earlier copy that the source has deleted since.
         self.copying = False
 
-    async def _restore(self, parcels: list[RequestBatch], snapshot: Snapshot, restores: Restores) -> None:
-        """Send the snapshot's keys. Keys that the stream changes meanwhile are in doubt."""
-        await self._target.send_with_retries(parcels)
+    async def _restore(self, parcels: list[RequestBatch]) -> None:
+        """Send the snapshot's keys. Those that somebody else has written on the target are in doubt."""
+        for name in await self._target.restore(parcels):
+            self._doubts.add(name, self._now())
         self.copied += len(parcels)
-        if self._cutter is None:
-            self._cutter = Cutter(snapshot.offset, restores.selected)
-        self._pull()
-        while self._changes:
-            change = self._changes.popleft()
-            if change.treatment in (Treatment.AS_IT_IS, Treatment.READ_ANEW):
-                self._doubt(change)
-            else:
-                self._later.append(change)
+        self._hold_back()
 
     # ---- the stream
 
@@ -248,6 +257,16 @@ class ShardImporter:
         if self._cutter.ack_wanted:
             self._cutter.ack_wanted = False
             self.feed.acknowledge(self.offset)
+
+    def _hold_back(self) -> None:
+        """Parse the stream without applying it: the keys that it changes are in doubt. Raises SourceChanged."""
+        self._pull()
+        while self._changes:
+            change = self._changes.popleft()
+            if change.treatment in (Treatment.AS_IT_IS, Treatment.READ_ANEW):
+                self._doubt(change)
+            else:
+                self._later.append(change)
 
     async def _advance(self, until: int | None = None) -> None:
         """Apply the received changes to the target, optionally only up to an offset. Raises SourceChanged."""
@@ -284,7 +303,7 @@ class ShardImporter:
 
     def _is_known(self, change: Change) -> bool:
         """Whether a change's keys are up to date on the target, and all on one node."""
-        if change.end <= self._doubt_until or self._permit.examining:
+        if self._target.was_disconnected:
             return False
         for name in change.names:
             if name in self._doubts or not self._is_in_scope(name):
@@ -299,16 +318,17 @@ class ShardImporter:
             for name in filter(self._is_in_scope, written_by(step)):
                 self._doubts.add(name, change.begin)
                 self._rounds.changed.add(name)
-                if not self._imported.is_complete:
-                    self._imported.add([name])
+                presume_changed(self._imported, [name])
 
     async def _send(self, changes: list[Change]) -> None:
         """Apply changes on the target. Keys of failed or diverging changes, and of changes that depend on them, are in
         doubt."""
         if not changes:
             return
+        self._rounds.changed.update(await self._compactions.add_destinations(changes, self.target))
         parcels = [batch_of(change) for change in changes]
-        answers = await self._target.gate.send(parcels) if await self._may_write() else [OWN_DATA] * len(parcels)
+        lost = [Failure("the connection was lost")] * len(parcels)
+        answers = lost if self._target.was_disconnected else await self._target.gate.send(parcels)
         troubled = False
         for change, parcel, answer in zip(changes, parcels, answers, strict=True):
             sound = agrees(parcel, answer)
@@ -321,45 +341,13 @@ class ShardImporter:
 
     async def _apply_keyless(self, change: Change) -> None:
         """Apply a change that is not about individual keys."""
-        for database, words in change.steps:
-            match change.treatment:
-                case Treatment.EVERYWHERE:
-                    if may_delete_documents(words):
-                        names = list(await self._target.names(self.scope))
-                        self._doubt_imported(await self._primary.lacking(names), change.begin)
-                    self._postponed.append(change)
-                    await self._apply_postponed()
-                case Treatment.EMPTIES:
-                    await self._doubt_everything(change, database if words[0].upper() == b"FLUSHDB" else None)
-                case _:
-                    raise UnsupportedChange("the source has swapped two databases (SWAPDB)")
-
-    async def _apply_postponed(self) -> None:
-        """Apply the changes of functions and indexes, unless the target may not be written yet."""
-        while self._postponed and await self._may_write():
-            for step in self._postponed[0].steps:
-                await self._target.everywhere(step)
-            del self._postponed[0]
-
-    async def _doubt_everything(self, change: Change, database: int | None) -> None:
-        """After a flush on the source, mark the imported keys of one database or of all as in doubt. Raises
-        UnsupportedChange if they cannot be distinguished from the target's own."""
-        if not (self._imported.is_complete or self._permit.clears):
-            raise UnsupportedChange(
-                "the source was flushed, and the keys of an earlier run cannot be told from the target's own, so you "
-                "may have to delete the unwanted ones"
-            )
-        names = await self._target.names(self.scope)
-        self._doubt_imported([name for name in names if database in (None, name[0])], change.begin)
-
-    def _doubt_imported(self, names: Collection[Name], place: Place) -> None:
-        """Mark those of the target's keys as in doubt that may be deleted if the source lacks them."""
-        if self._permit.clears:
-            self._imported.add(names)
-        for name in names:
-            if name in self._imported:
-                self._doubts.add(name, place)
-                self._rounds.changed.add(name)
+        for step in change.steps:
+            if change.treatment is Treatment.TOO_MUCH:
+                raise UnsupportedChange("the source has swapped two databases (SWAPDB)")
+            if change.treatment is Treatment.EVERYWHERE:
+                await define(self._target, step)
+            if deletes_unnamed_keys(change):
+                self._target.distrusted = True  # The comparison of all keys finds them.
 
     # ---- keys in doubt
 
@@ -377,41 +365,52 @@ class ShardImporter:
 
     async def _reach(self, history: str, offset: int) -> None:
         """Advance the target to an offset of the source. Raises SourceChanged if a failover makes it meaningless."""
+        await self._receive(history, offset)
+        await self._advance(offset)
+
+    async def _receive(self, history: str, offset: int) -> None:
+        """Parse the stream up to an offset. Raises SourceChanged."""
         assert self._cutter is not None
+        self._pull()
         while self._cutter.offset < offset and self.feed.history == history:
             await self.feed.more(PAUSE)
             self._pull()
         if self.feed.history != history:
             raise SourceChanged
-        await self._advance(offset)
 
     async def _recopy(self) -> None:
         """Copy some of the keys in doubt from the source, and compare them. Raises Failure if one still differs."""
         values = await self._read(self._doubts.first(self._at_once))
-        for name in [name for name, value in values.items() if value is None and name not in self._imported]:
-            self._settle(name, values.pop(name))  # If the target has it, it is the target's own.
-        if not await self._may_write():
+        found = await self._target.read(list(values))
+        verdicts = {name: self.permit.verdict(name, values[name], there) for name, there in found.items()}
+        if Verdict.STOP in verdicts.values():  # The examination counts all such keys, or finds the target flushed.
+            self._examination.awaited.add(self)
+            self._compare_all_again()
             return
-        await refuse_losing_rules(values, self._primary, self.target)
-        written = await self._target.write(values)
+        if self._target.was_disconnected:
+            return
+        wanted = {name: values[name] for name, verdict in verdicts.items() if verdict is Verdict.WRITE}
+        await refuse_losing_rules(wanted, self._primary, self.target)
+        written = await self._target.write(wanted)
         await self._blessings.copy(written, self._primary, self._target)
         for name, there in written.items():
-            if not equal_at(time() * 1000 + SOON, values[name], there):
+            if not equal_at(soon(), values[name], there):
                 await self._target.confirm()  # it names eviction, if that is the cause
                 raise Failure(
                     f"the key {shown(name)} differs on the target right after it was copied: another client writes to "
                     "it, the target's clock is wrong, or the target cannot hold this value"
                 )
-            self._settle(name, values[name])
+        self._settle(written)
+        self._settle({name: None for name in found if name not in wanted})
 
-    def _settle(self, name: Name, value: Value | None) -> None:
-        """Record that the target has a key as it should."""
-        if name in self._doubts:
-            self._doubts.settle(name)
-        if value is None:
-            self._imported.discard(name)
-        self._vectors.note_value(name, value)
-        self._rounds.settle(name, exists=value is not None)
+    def _settle(self, values: dict[Name, Value | None]) -> None:
+        """Record that the target has these values as it should. None also stands for a value that is not imported."""
+        self._imported.note(values)
+        for name, value in values.items():
+            if name in self._doubts:
+                self._doubts.settle(name)
+            self._vectors.note_value(name, value)
+            self._rounds.settle(name)
 
     def _adjust_batch(self, values: dict[Name, Value | None]) -> None:
         """Adjust the batch size for the next read."""
@@ -420,6 +419,11 @@ class ShardImporter:
         self._at_once = min(KEYS_READ[-1], max(KEYS_READ[0], int(self._at_once * factor)))
 
     # ---- the comparison
+
+    @property
+    def _is_comparison_outdated(self) -> bool:
+        is_other_source = self._scan is not None and self._scan.history != self.feed.history
+        return is_other_source or self._target.distrusted or self._target.was_disconnected
 
     def _compare_all_again(self) -> None:
         self.whole, self._scan = False, None
@@ -434,7 +438,7 @@ class ShardImporter:
             if names := rounds.first(self._at_once, skipped=self._doubts):
                 await self._compare(names)
         elif self._scan is not None and not self._scan.is_done:
-            await self._scan_on(self._scan)
+            await self._scan.step(rounds)
         else:
             await self._primary.confirm_slots()
             if await self._target.confirm():
@@ -442,20 +446,28 @@ class ShardImporter:
                 self.kept = self._scan.kept if self._scan else self.kept
                 self.whole, self._scan = True, None
 
-    async def _scan_on(self, scan: KeyScan) -> None:
-        scan.takes_own_keys = self._permit.clears or (self._alone and self._is_strict)
-        await scan.step(self._rounds)
-
     async def _begin_round(self) -> None:
         began, history = trio.current_time(), self.feed.history
         offset, statistics = await self._primary.statistics()
         await self._reach(history, offset)
-        if not self.whole:
-            await self._target.trust()
-            self._scan = KeyScan(self._primary, self._target, self.scope, self._imported, history)
-            self.compared = 0
+        if not self.whole and self._scan is None:
+            self._begin_scan()
         self._rounds.changed.update(self._doubts, self._vectors.possibly_changed(history, statistics))
         self._rounds.begin(began)
+
+    def _begin_scan(self) -> None:
+        self._scan = KeyScan(self._primary, self._target, self.scope, self._imported, self.feed.history)
+        self.compared = 0
+
+    async def _look_at_target(self) -> None:
+        """Note the state of the target, after which all keys must be compared."""
+        self._compare_all_again()
+        await self._target.trust()
+        if self._target.runs != self._target_runs:  # It may have lost the latest changes.
+            self._imported.claim(self._target.gate.recent)
+            self._rounds.changed.update(self._target.gate.recent)
+            self._target_runs = self._target.runs
+        self.permit.has_restarted = self.permit.has_restarted or not self._target.runs <= self.permit.servers
 
     def _now(self) -> Place:
         """The position up to which the target has everything."""
@@ -466,91 +478,90 @@ class ShardImporter:
         """Compare source and target at the same stream position. Raises SourceChanged."""
         values = await self._read(names)
         found = await self._target.read([name for name in values if name not in self._doubts])
-        now, equal = time() * 1000, {}
-        for name, there in found.items():
-            value = values[name]
-            self.compared += 1
-            if equal_at(now, value, there):
-                equal[name] = value
-            elif self._must_copy(name, value, expires_soon=equal_at(now + SOON, value, there)):
-                self._doubts.add(name, self._now())
-            else:
-                self._settle(name, value)
-        self._permit.matches += sum(value is not None for value in equal.values())
-        self._imported.add(name for name, value in equal.items() if value is not None)
-        for name, value in equal.items():
-            self._settle(name, value)
-        if await self._may_write():
-            await self._blessings.copy(equal, self._primary, self._target)
+        equal = {name: there for name, there in found.items() if self._is_equal(name, values[name], there)}
+        self._settle(equal)
+        await self._blessings.copy(equal, self._primary, self._target)
 
-    @property
-    def _is_strict(self) -> bool:
-        """Whether a difference may be the work of the target's clients."""
-        return self.guarded or bool(self._permit.examining)
-
-    def _must_copy(self, name: Name, value: Value | None, *, expires_soon: bool) -> bool:
-        """Whether a key that differs gets the source's ``value``. Raises Failure if that may undo a client's write."""
-        is_unexplained = self._is_strict and self._rounds.is_unexplained(name)
-        is_unexplained = is_unexplained and fingerprint(name) not in self._permit.uncompared
-        if expires_soon:  # The clocks may differ.
-            return not is_unexplained
-        self.differed += 1
-        if is_unexplained:
-            how = "the target has {}, which the source lacks" if value is None else "{} differs on the target"
-            raise Failure(
-                f"{how.format(described(name))}, and the source's writes do not explain that. A client may have "
-                f"written there, or it may be another server. {REPLACE_ADVICE}, which undoes such writes"
-            )
-        is_lost_deletion = not self._rounds.is_streamed(name) and self._imported.has_written(name)
-        if value is None and (self._permit.clears or is_lost_deletion):
-            self._imported.add([name])
-        return True
+    def _is_equal(self, name: Name, value: Value | None, there: Value | None) -> bool:
+        """Count a comparison. A key that differs is in doubt, unless it stays as it is."""
+        self.compared += 1
+        if equal_at(time() * 1000, value, there):
+            return True
+        if value is None and self.permit.verdict(name, value, there) is Verdict.LEAVE:
+            if self._scan is not None:
+                self._scan.kept += 1
+            self._settle({name: None})
+        else:
+            self.differed += not equal_at(soon(), value, there)  # The clocks may differ.
+            self._doubts.add(name, self._now())
+        return False
 
     # ---- the examination
 
-    def examine_first(self) -> None:
-        """Let no shard write until this one has compared all keys that the source's stream has left alone."""
-        self._permit.examining.add(self)
+    async def _examine(self) -> None:
+        """Compare all keys without writing, and wait for the other shards that do so. Unless a snapshot follows, this
+        counts as the comparison of all keys. Raises Failure if the import may not go on, and SourceChanged."""
+        awaited = self._examination.awaited
+        awaited.add(self)
         self._compare_all_again()
-
-    async def _may_write(self) -> bool:
-        """A target that is not recognized, as after a restart, must first show by its keys that it is the same."""
-        if not (self._permit.examining or self.copying) and await self._target.gate.recognizes() is False:
-            self._permit.matches = 0
-            self.examine_first()
-        return not self._permit.examining
+        while awaited:
+            try:
+                self._hold_back()
+                self.feed.acknowledge(self.offset)
+                await (self._examine_on() if self in awaited else self.feed.more(POLL_SECONDS))
+                self._primary.note_progress()
+            except SourceChanged:
+                if self.feed.snapshot is not None:
+                    raise
+        self._examination.conclude()
+        self.permit.servers |= self._target.ids
+        self.permit.sources |= self._source_ids
 
     async def _examine_on(self) -> None:
-        """Take the next step of the round that writes nothing. Raises SourceChanged and Failure."""
-        await self._advance()
-        self.feed.acknowledge(self.offset)
-        rounds, scan = self._rounds, self._scan
-        if self not in self._permit.examining:
-            await self.feed.more(POLL_SECONDS)
-        elif scan is None:
-            await self._begin_round()
-        elif self._target.distrusted or scan.history != self.feed.history:
-            self._compare_all_again()
-        elif names := rounds.first(self._at_once, skipped=()):
-            for name in filter(self._doubts.__contains__, names):
-                del rounds.left[name]
-            if names := [name for name in names if name not in self._doubts]:
-                await self._compare(names)
+        scan = self._scan
+        if scan is None or self._is_comparison_outdated:
+            await self._begin_examination()
+        elif names := self._rounds.first(self._at_once, skipped=()):
+            await self._examine_keys(names)
         elif not scan.is_done:
-            await self._scan_on(scan)
-        else:
-            await self._end_examination()
-        self._primary.note_progress()
+            await scan.step(self._rounds)
+        elif await self._target.confirm():
+            self._examination.awaited.remove(self)
 
-    async def _end_examination(self) -> None:
-        """The round goes on with the keys in doubt."""
-        if not await self._target.confirm():
-            return
-        if self._permit.examining == {self}:
-            known = await self._target.gate.recognizes(adopt=self._permit.matches > 0)
-            if known is None:
-                return
-            if not known:
-                raise Failure(f"nothing shows that this import has written to {self.target.address}. {REPLACE_ADVICE}")
-        self._rounds.add(self._doubts, only_on_target=False)
-        self._permit.examining.remove(self)
+    async def _begin_examination(self) -> None:
+        await self._look_at_target()
+        self._source_ids = await self._primary.ids()
+        if not self.copying:  # An earlier run may have applied any change up to now.
+            await self._hold_back_until(self.feed.history, await self._primary.offset())
+        await self._examination.begin(self._primary, self._target, self._later)
+        # No key can stop a copy with --replace, or one into an empty target.
+        is_needless = self.copying and (self.permit.replace or not await self._target.has_any(lambda _: True))
+        if not is_needless:
+            self._begin_scan()
+        elif await self._target.confirm():
+            self._examination.awaited.remove(self)
+
+    async def _examine_keys(self, names: list[Name]) -> None:
+        """The target does not change meanwhile, so a key may differ only because the stream is held back."""
+        history, found = self.feed.history, await self._target.read(names)
+        wanted = [name for name, there in found.items() if there or not self.copying or self.permit.should_exist(name)]
+        read = await self._primary.read(wanted) if wanted else {}
+        await self._hold_back_until(history, max((offset for _, offset in read.values()), default=0))
+        values = {name: value for name, (value, _) in read.items()}
+        self._adjust_batch(values)
+        presume_keys(self.permit, values, self._later)
+        is_other_source, equal = self._source_ids.isdisjoint(self.permit.sources), {}
+        for name, value in values.items():
+            there, counts = found[name], not (self.copying or name in self._doubts)
+            if self._is_equal(name, value, there) if counts else equal_at(time() * 1000, value, there):
+                equal[name] = there
+                self._vectors.note_value(name, there)
+            else:
+                self._examination.note_difference(name, value, there, is_lost=is_other_source and value is None)
+        self._examination.note_equal(equal)
+        for name in found:
+            self._rounds.left.pop(name, None)
+
+    async def _hold_back_until(self, history: str, offset: int) -> None:
+        await self._receive(history, offset)
+        self._hold_back()

@@ -39,7 +39,7 @@ def owner_in(view: Sequence[NodeLine], slots: frozenset[int]) -> NodeLine | None
     if moved := (slots ^ owned).union(slot for slot, _ in (*owner.migrating, *owner.importing)):
         raise SlotsMoved(
             f"slots {show_ranges(to_ranges(moved))} of the source have moved or are moving; the target keeps their "
-            "keys, but gets no more writes. When resharding has finished, run the import again with --replace"
+            "keys, but gets no more writes. When resharding has finished, run the import again"
         )
     return owner
 

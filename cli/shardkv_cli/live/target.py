@@ -2,23 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 import trio
 
 from shardkv.keyspace.slots import key_slot
 
 from ..address import Address
+from ..client import Reply
 from ..cluster.view import SLOTS, parse_info, parse_nodes
 from ..exits import Failure
 from ..server_texts import Error, says
-from .changes import LIBRARIES, Name, Step
-from .definitions import batches_of, deleting, flushes_functions
+from .changes import Name, Step
 from .feed import PATIENCE, PAUSE
-from .gate import OWN_DATA, Gate, Permit
+from .gate import OWN_DATA, Gate
+from .permit import Permit
 from .reading import Value, repacked, steps_for, values_in
 from .sending import writing
-from .servers import Answer, RequestBatch, Servers, error_in, is_temporary, text_of
+from .servers import Answer, RequestBatch, Servers, error_in, ids_of, is_temporary, text_of
 
 
 def _about_key(step: Step) -> str:
@@ -29,31 +30,53 @@ def _about_key(step: Step) -> str:
     return f" (key {words[1][:100].decode('utf-8', 'backslashreplace')!r}, database {database}, RDB type {words[3][0]})"
 
 
+def _values(names: Sequence[Name], answers: Sequence[Answer]) -> dict[Name, Value | None]:
+    """The values with which the answers end, without those of the answers that have an error."""
+    return {
+        name: values_in(answer[-2:], [name])[name]
+        for name, answer in zip(names, answers, strict=True)
+        if isinstance(answer, list) and not error_in(answer)
+    }
+
+
 class Target:
     """``distrusted``: a node has failed, and may have lost acknowledged writes."""
 
-    def __init__(self, servers: Servers, permit: Permit | None = None) -> None:
+    def __init__(self, servers: Servers, permit: Permit) -> None:
         self.servers = servers
-        self.permit = permit or Permit()
+        self.permit = permit
         self.gate = Gate(servers, self.permit)
         self.distrusted = False
-        self._trouble_since: float | None = None
+        self.ids: set[str] = set()  #: as of the last ``trust`` or ``confirm``; see ``ids_of``
+        self.runs: set[str] = set()  #: the run ids among them
+        self._lost_connections = 0  #: as of the last ``trust``
+        self._trouble_since: float | None = None  #: when the first write failed since one has succeeded
+        self._unread_since: float | None = None  #: the same for reads
         self._unscanned_since: float | None = None  #: when the first scan failed since one was complete
         self._state: list[object] = []
         self._evicted: dict[str, int] = {}  #: by the run id of a primary
+
+    @property
+    def was_disconnected(self) -> bool:
+        """Whether another server may have begun to answer since ``trust``."""
+        return self.servers.lost_connections != self._lost_connections
 
     async def refresh_topology(self) -> None:
         """Refresh the topology after a node failed or slots moved."""
         self.distrusted = True
         await self.servers.refresh_topology()
 
-    async def send_with_retries(self, parcels: Sequence[RequestBatch], *, whole: bool = True) -> None:
-        """Retry idempotent changes until they succeed. ``whole`` is as for ``Gate.send``. Raises Failure on a permanent
-        error."""
+    async def restore(self, parcels: Sequence[RequestBatch]) -> list[Name]:
+        """Send a snapshot's keys until that succeeds, and return those that the gate has refused. Raises Failure on a
+        permanent error."""
+        refused: list[Name] = []
         while parcels:
-            answers = [[] if answer is OWN_DATA else answer for answer in await self.gate.send(parcels, whole=whole)]
+            answers = await self.gate.send(parcels, restores=True)
+            refused += [each.names[0] for each, answer in zip(parcels, answers, strict=True) if answer is OWN_DATA]
+            answers = [[] if answer is OWN_DATA else answer for answer in answers]
             await self.back_off(parcels, answers)
             parcels = [parcel for parcel, answer in zip(parcels, answers, strict=True) if error_in(answer)]
+        return refused
 
     async def back_off(self, parcels: Sequence[RequestBatch], answers: Sequence[Answer]) -> None:
         """Wait briefly after an error. Raises Failure if it is permanent or has lasted too long."""
@@ -74,32 +97,36 @@ class Target:
         await trio.sleep(PAUSE)
         await self.servers.refresh_topology()
 
-    async def everywhere(self, step: Step) -> None:
-        """Send a change of functions or of search indexes to every primary. Raises Failure and UnsupportedChange."""
-        parcels = batches_of(step)
-        if flushes_functions(step[1]):
-            while not isinstance(listed := await self.gate.definitions(LIBRARIES), set):
-                await self._tolerate(listed, step)
-            parcels[:0] = deleting(name for name in listed if (LIBRARIES, name) in self.permit.imported)
-        for parcel in parcels:
-            words = parcel.steps[0][1]
-            if words[:2] == [b"FUNCTION", b"DELETE"]:
-                self.permit.deleted_libraries.add(words[2])
-            # An index that the target has already stays as it is, and remains its own.
-            await self.send_with_retries([parcel], whole=words[0].upper() != b"FT._CREATEIFNX")
+    async def everywhere(self, step: Step, *, must_know: bool = False) -> list[Reply]:
+        """Send a request that can be repeated to every primary until that succeeds, and return the replies. Unless they
+        ``must_know`` the command, a primary may lack it. Raises Failure."""
+        since, harmless = trio.current_time(), Error.ALREADY_APPLIED if must_know else Error.UNKNOWN_COMMAND
+        while True:
+            answers = await self.servers.everywhere([step])
+            wrong = next((each for each in answers if error_in(each) and not says(error_in(each), harmless)), None)
+            if wrong is None:
+                return [answer[0] for answer in answers if isinstance(answer, list)]
+            await self._tolerate(wrong, step, since)
 
     async def read(self, names: Sequence[Name]) -> dict[Name, Value | None]:
         """The values of keys, without those that cannot be read just now. Raises Failure."""
         parcels = [RequestBatch(key_slot(name[1]), steps_for([name])) for name in names]
-        return await self._values(names, parcels, await self.servers.send(parcels))
+        answers = await self.servers.send(parcels)
+        if failed := next((pair for pair in zip(answers, parcels, strict=True) if error_in(pair[0])), None):
+            self._unread_since = self._unread_since or trio.current_time()
+            await self._tolerate(failed[0], failed[1].steps[0], self._unread_since)
+        elif names:
+            self._unread_since = None
+        return _values(names, answers)
 
     async def write(self, values: Mapping[Name, Value | None]) -> dict[Name, Value | None]:
-        """Set or delete keys, and ``read`` them back. Raises Failure."""
+        """Set or delete keys whose verdict allows that, and ``read`` them back. Raises Failure."""
+        self.permit.imported.claim(values)
         parcels = [
             RequestBatch(key_slot(name[1]), [writing(name, value), *steps_for([name])], names=[name])
             for name, value in values.items()
         ]
-        answers = await self.gate.send(parcels, whole=True)
+        answers = await self.gate.send(parcels)
         older = []  # the values that the target needs in an older format
         for at, (name, value) in enumerate(values.items()):
             if value is not None and says(error_in(answers[at]), Error.NEWER_PAYLOAD):
@@ -109,31 +136,22 @@ class Target:
         again = await self.gate.send([parcels[at] for at in older]) if older else []
         for at, answer in zip(older, again, strict=True):
             answers[at] = answer
-        return await self._values(list(values), parcels, answers)
-
-    async def _values(
-        self, names: Sequence[Name], parcels: Sequence[RequestBatch], answers: Sequence[Answer]
-    ) -> dict[Name, Value | None]:
         await self.back_off(parcels, answers)
-        return {
-            name: values_in(answer[-2:], [name])[name]
-            for name, answer in zip(names, answers, strict=True)
-            if isinstance(answer, list) and not error_in(answer)
-        }
+        return _values(list(values), answers)
 
     # ---- whether compared keys are still there
 
     async def trust(self) -> None:
         """Note the state of the primaries, before all keys are compared. Raises Failure."""
         self._state = await self._read_state()
-        self.distrusted = False
+        self.distrusted, self._lost_connections = False, self.servers.lost_connections
 
     async def confirm(self) -> bool:
         """Whether no primary has restarted, failed over or changed its slots since ``trust``. Raises Failure."""
         if await self._read_state() != self._state:
             self.distrusted = True
         if not self.distrusted:
-            self._trouble_since = self._unscanned_since = None
+            self._trouble_since = self._unread_since = self._unscanned_since = None
         return not self.distrusted
 
     async def _read_state(self) -> list[object]:
@@ -151,6 +169,7 @@ class Target:
         """None if the slot map is outdated. Raises Failure if a primary has evicted keys."""
         state: list[object] = []
         owners: dict[int, Address] = {}
+        self.ids, self.runs = set(), set()
         for place, answer in zip(self.servers.places, answers, strict=True):
             assert isinstance(answer, list)
             info, *nodes = map(text_of, answer)
@@ -159,6 +178,8 @@ class Target:
             if evicted > self._evicted.get(run, evicted):
                 raise Failure(f"{place} has evicted keys, so it lacks some of the source's: raise its maxmemory")
             self._evicted[run] = evicted
+            self.ids |= ids_of(info, *nodes)
+            self.runs.add(run)
             if facts.get("role") != "master":
                 return None
             state += [run, facts.get("master_replid2")]
@@ -196,17 +217,13 @@ class Target:
         self._unscanned_since = self._unscanned_since or trio.current_time()
         await self._tolerate(failure, (0, [b"SCAN"]), self._unscanned_since)
 
-    async def names(self, scope: frozenset[int] | None) -> set[Name]:
-        """The keys that it has in these slots, or in all. All keys must be compared afterwards. Raises Failure."""
-        found: set[Name] = set()
-        while True:
-            await self.trust()
-            for place in self.places_of(scope):
-                for database in await self.databases(place):
-                    cursor = b""
-                    while cursor != b"0":
-                        cursor, names = await self.scan(place, cursor or b"0", database)
-                        found.update(name for name in names if scope is None or key_slot(name[1]) in scope)
-            if await self.confirm():
-                self.distrusted = True
-                return found
+    async def has_any(self, is_wanted: Callable[[Name], bool]) -> bool:
+        """Whether it has such a key. The answer counts only if the target is not distrusted afterwards."""
+        for place in self.servers.places:
+            for database in await self.databases(place):
+                cursor = b""
+                while cursor != b"0":
+                    cursor, names = await self.scan(place, cursor or b"0", database)
+                    if any(map(is_wanted, names)):
+                        return True
+        return False

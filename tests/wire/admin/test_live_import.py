@@ -236,6 +236,6 @@ def test_what_a_dead_node_of_the_target_had_confirmed_is_brought_again(tmp_path:
         new[0].start()
         wait_for(lambda: admin("check", place(new[1])).returncode == 0, 60, "a sound cluster")
         assert stop(running) in (0, 1)  # perhaps it is not in sync again yet
-        done = bring(old, new[1], tmp_path / "position", "--hold", str(HOLD), "--replace")  # a lost deletion needs it
+        done = bring(old, new[1], tmp_path / "position", "--hold", str(HOLD))
         assert done.returncode == 0, done.stderr
         assert_same([old], [node for node in new if is_primary(node)])

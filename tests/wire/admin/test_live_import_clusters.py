@@ -104,7 +104,7 @@ def test_an_import_stops_before_it_deletes_moved_keys(kind: type[Server], atomic
         assert (running.returncode, ask(new, "DBSIZE")) == (1, len(KEYS))
         assert f"slots {key_slot(b'a')} of the source have moved" in told
         old.write([("DEL", "{a}1")])
-        done = bring(old.nodes[1], new, position, "--wait", "--replace")
+        done = bring(old.nodes[1], new, position, "--wait")
         assert done.returncode == 0, done.stderr
         assert_equal(data_of(old.primaries), data_of([new]))
 
@@ -121,7 +121,7 @@ def test_a_slot_that_left_and_returned_between_two_runs_keeps_its_keys(
         for number in range(2):
             old.move(key_slot(b"a"), atomic=atomic)
             old.write([("INCR", "{a}9"), ("DEL", f"{{a}}{number}")])
-        done = bring(old.nodes[0], new, tmp_path / "position", "--wait", "--replace")
+        done = bring(old.nodes[0], new, tmp_path / "position", "--wait")
         assert done.returncode == 0, done.stderr
         assert_equal(data_of(old.primaries), data_of([new]))
 
@@ -162,6 +162,6 @@ def test_an_import_finds_its_own_position_at_any_node_of_the_target(tmp_path: Pa
         writes = [("SET", "a", 1), ("SET", "b", 1), ("DEL", "a")]
         for source, node, write in zip((one, other, one), new.nodes, writes, strict=True):
             ask(source, *write)
-            words = f"redis://{place(source)}", "--to", place(node), "--wait", "--replace", "--yes"
+            words = f"redis://{place(source)}", "--to", place(node), "--wait", "--yes"
             assert admin("import", *words, XDG_STATE_HOME=str(tmp_path)).returncode == 0
         assert {key for _, key in data_of(new.nodes)} == {b"own", b"b"}

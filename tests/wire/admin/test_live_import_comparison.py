@@ -22,6 +22,7 @@ pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
 Import = Callable[..., Result]
 BACKLOG = 1 << 14
+UNDOES = "the import would undo what somebody else has written or deleted on the target"
 FAR = 4_000_000_000_000
 
 
@@ -83,8 +84,7 @@ def test_a_second_copy_deletes_what_the_source_has_deleted(old: Server, new: Ser
         send(new, "SET later 0")
     send(old, "DEL both ended; SELECT 2; LPOP jobs")
     overflow(old)
-    assert "--replace" in fails(run("--hold", "60"))
-    assert ("keeps 2 key(s)" in succeeds(run("--hold", "60", "--replace"))) == shared
+    assert ("keeps 2 key(s)" in succeeds(run("--hold", "60"))) == shared
     assert {key for _, key in data_of([new])} == {b"stays", b"page", *[b"own", b"later"] * shared}
 
 
@@ -97,13 +97,18 @@ def test_deletions_at_the_source_spare_the_targets_own_keys(old: Server, new: Se
     assert ask(new, "KEYS", "*") == [b"own"]
 
 
-def test_a_key_of_a_client_of_the_target_is_deleted_only_with_replace(new: Server, run: Import) -> None:
+@pytest.mark.parametrize("options", [(), ("--replace",)])
+def test_a_key_that_the_import_has_not_written_is_never_deleted(
+    old: Server, new: Server, run: Import, options: tuple[str, ...]
+) -> None:
+    send(old, "MSET stays 1 lock 1")
     succeeds(run("--wait"))
-    send(new, "SET order 1")
-    assert "the key 'order', which the source lacks" in fails(run("--wait"))
-    assert ask(new, "DBSIZE") == 1
-    succeeds(run("--wait", "--replace"))
-    assert ask(new, "DBSIZE") == 0
+    send(old, "DEL lock")
+    succeeds(run("--wait"))
+    send(new, "MSET order 1 lock 1")
+    overflow(old)
+    assert "keeps 2 key(s)" in succeeds(run("--wait", *options))
+    assert ask(new, "MGET", "order", "lock") == [b"1", b"1"]
 
 
 def test_expiry_times_groups_and_functions_are_compared(old: Server, new: Server, run: Import) -> None:
@@ -117,7 +122,7 @@ def test_expiry_times_groups_and_functions_are_compared(old: Server, new: Server
         "FUNCTION FLUSH",
     ):
         send(new, change)
-        assert "differs on the target" in fails(run("--wait"))
+        assert UNDOES in fails(run("--wait"))
         succeeds(run("--wait", "--replace"))
     assert_equal(data_of([old]), data_of([new]))
     assert ask(new, "FCALL", "f", 0) == 1
@@ -152,14 +157,14 @@ def test_a_difference_that_a_shard_finds_during_the_pause_ends_it(
 ) -> None:
     async def restart_and_wait(pause: Pause) -> None:
         new.restart()
-        send(new, "SET own 1")
+        send(new, "SET a other")
         send(old, "CLIENT UNPAUSE; SET b 1; CLIENT PAUSE 600000 WRITE")  # The write makes the shard look at the target.
         await trio.sleep_forever()
 
     send(old, "SET a 1")
     monkeypatch.setattr(Pause, "extend", restart_and_wait)
     said = " ".join(fails(run("--hold", "600")).split())
-    assert "it may be another server" in said
+    assert UNDOES in said
     assert "writes on the source have resumed, and no cutover took place" in said
     send(old, "SET c 1")
 
@@ -195,13 +200,13 @@ def test_a_target_without_replicas_is_not_awaited_for_ever(
     assert "NOREPLICAS" in fails(run("--wait"))
 
 
-def test_replace_gets_past_what_cannot_be_followed(old: Server, new: Server, run: Import) -> None:
+def test_the_next_run_gets_past_what_cannot_be_followed(old: Server, new: Server, run: Import) -> None:
     send(old, "TS.CREATE raw; TS.CREATE sums; TS.CREATERULE raw sums AGGREGATION sum 10; SELECT 1; SET a 1")
     succeeds(run("--wait"))
     for script, cause in (("SWAPDB 1 2", "SWAPDB"), ("TS.ADD raw 1 5", "compaction rule")):
         send(old, script)
         assert cause in fails(run("--wait"))
-        succeeds(run("--wait", "--replace"))
+        succeeds(run("--wait"))
     send(new, "TS.ADD raw 20 1")
     assert len(ask(new, "TS.RANGE", "sums", "-", "+")) == 1
     assert b"db1" not in ask(new, "INFO", "keyspace")

@@ -72,16 +72,18 @@ def test_keys_that_are_there_are_kept_unless_they_may_be_replaced(old: Server, n
     put(new, "both", "new", "later")
     refused = bring(old, new, tmp_path, "--yes")
     assert refused.exit_code == 1
-    assert "has 3 key(s) already (nothing was changed); with --replace" in refused.output
-    assert has(new, "both") == f"of {new.port}"
+    assert "on the target, in 1 key(s): 'both'." in refused.output
+    assert (has(new, "both"), has(new, "old")) == (f"of {new.port}", None)
     done = bring(old, new, tmp_path, "--yes", "--replace", "--wait")
     assert done.exit_code == 0, done.output
     assert has(new, "both") == has(new, "old") == f"of {old.port}"
     assert has(new, "new") == f"of {new.port}"
-    # What was written since is brought by the next run, also over a key that only the target had.
+    # The flag holds for one run.
     with old.client() as client:
         client.must("APPEND", "later", "anew")
-    assert bring(old, new, tmp_path, "--yes", "--hold", "2").exit_code == 0
+    assert "'later'" in bring(old, new, tmp_path, "--yes", "--hold", "2").output
+    assert has(new, "later") == f"of {new.port}"
+    assert bring(old, new, tmp_path, "--yes", "--hold", "2", "--replace").exit_code == 0
     assert has(new, "later") == "anew"
 
 

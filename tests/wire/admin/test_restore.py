@@ -7,6 +7,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from shardkv_cli.cluster.key_count import KeyCount
 
 from shardkv.keyspace.slots import key_slot
 from tests.properties.test_backup import admin, library, lone_cluster
@@ -49,6 +50,27 @@ def test_a_dead_replica_and_a_spare_that_refuses_writes_are_not_needed(tmp_path:
         cluster.write([("FLUSHALL",), ("FUNCTION", "FLUSH")])
         assert admin("restore", place(primary), tmp_path, "--yes").exit_code == 0
         assert (ask(primary, "DBSIZE"), ask(primary, "FCALL", "fa", 0)) == (2, b"a")
+
+
+@pytest.mark.parametrize("options", [(), ("--copy",)])
+def test_a_move_stops_when_a_moved_key_is_missing_and_a_copy_goes_on(
+    options: tuple[str, ...], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A target that loses keys must not get the last copy of all others."""
+    expect = KeyCount.expect
+
+    async def after_a_loss(count: KeyCount, owner, database: int, key: bytes, expires_at: int | None) -> None:
+        monkeypatch.undo()
+        ask(node, "DEL", key)
+        await expect(count, owner, database, key, expires_at)
+
+    with Node(save="") as old, lone_cluster() as node:
+        ask(old, "MSET", *range(4000))
+        monkeypatch.setattr(KeyCount, "expect", after_a_loss)
+        done = admin("import", place(node), "--from", place(old), "--yes", *options)
+        assert (done.exit_code, "1 key(s) are missing" in done.output) == (3, True), done.output
+        assert ask(old, "DBSIZE") > 1000
+        assert ask(node, "DBSIZE") == (1999 if options else 1999 - ask(old, "DBSIZE"))
 
 
 def test_evicted_keys_are_missed_and_expired_ones_are_not(tmp_path: Path) -> None:

@@ -176,6 +176,21 @@ def test_one_shard_grows_into_three():
 
 
 @pytest.mark.long
+def test_two_servers_move_into_the_cluster_that_has_a_greeting():
+    commands = "\n".join(steps("docs/migration.md", "## Merging several servers"))
+    options = {"save": "", "repl_diskless_sync_delay": 0}
+    with Production() as cluster, Redis88(**options) as accounts, Redis88(**options) as carts:
+        places = {"10.0.0.1:7000": cluster.primary().place}
+        cluster.primary().ask("SET", "greeting", "hello")
+        for name, server in (("ACCOUNTS", accounts), ("CARTS", carts)):
+            places[f"{name}:6379"] = f"{server.host}:{server.port}"
+            with server.client() as client:
+                client.must("SET", name, 1)
+        assert cluster.follow(commands, places).count("Nothing is missing") == 2
+        assert set(cluster.primary().ask("KEYS", "*")) == {b"greeting", b"ACCOUNTS", b"CARTS"}
+
+
+@pytest.mark.long
 def test_an_application_moves_in_from_sentinel(tmp_path):
     copy, _, cut_over, _ = steps("docs/migration.md", "## From Redis with Sentinel")
     with Production() as cluster, ExitStack() as stack:
