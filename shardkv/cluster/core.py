@@ -286,8 +286,8 @@ class Core:
 
     def dial(self, peer: Peer) -> None:
         """Request a link to a peer that has none."""
-        node = self.view.nodes[peer.id]
-        peer.links.outbound = self.dial_at(node.ip, node.bus_port, peer.id)
+        there = self.view.nodes[peer.id].location
+        peer.links.outbound = self.dial_at(there.ip, there.bus_port, peer.id)
         peer.links.is_up, peer.links.is_accepted, peer.links.dialled_at = False, False, self.now
         self.links[peer.links.outbound] = peer.id
 

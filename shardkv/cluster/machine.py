@@ -102,7 +102,7 @@ from .routine import is_at_rest, is_routine
 from .serving import advance
 from .settings import Settings
 from .timing import RECHECK, SLOWEST_PROGRESS
-from .topology.nodes import NOFAILOVER, PFAIL, NodeId
+from .topology.nodes import NOADDR, NOFAILOVER, PFAIL, NodeId
 from .topology.view import ClusterView
 from .voters.changes import change_voters, switch_acceptors
 from .voters.leases import renew_lease_now
@@ -487,7 +487,7 @@ class ClusterMachine:
         core = self._core
         seen = {self.view.myself: Liveness(offset=core.data.offset, keys=core.data.keys, loading=core.position.loading)}
         for peer in core.peers.values():
-            up = peer.links.outbound is not None
+            up = peer.links.outbound is not None and not core.view.nodes[peer.id].flags & NOADDR
             loading = peer.announced.position is not None and peer.announced.position.loading
             seen[peer.id] = Liveness(
                 peer.pings.unanswered_since,

@@ -56,7 +56,7 @@ from .failover.primary_watch import primary_answered, receive_alert
 from .failover.resignation import receive_leave, receive_resignation
 from .leases.confirmation import is_confirmed
 from .leases.write_lease import distrusts
-from .liveness.addresses import learn_own_address, relocate, update_address, update_from_pong
+from .liveness.addresses import learn_own_address, receive_wrong_answer, relocate, update_address, update_from_pong
 from .liveness.failure_detection import receive_fail, trust, trust_elected
 from .liveness.gossip import absorb, apply_forgotten, compose, forgotten, ping
 from .liveness.watching import compare_with_voter
@@ -75,7 +75,7 @@ from .quorum.durability import receive_sync_request
 from .quorum.leading import receive_sync_ack, repeat_sync_request
 from .timing import SLOW_ANSWER
 from .topology.leaders import has_left, later_leader, leader_named_by, learn_leader, receive_correction
-from .topology.nodes import FAILING, HANDSHAKE, MASTER, NOADDR, NOFAILOVER, SLAVE, Node
+from .topology.nodes import FAILING, HANDSHAKE, MASTER, NOFAILOVER, SLAVE, Node
 from .voters.ballots import open_vote
 from .voters.changes import adopt_list, receive_voters_ack, receive_voters_request
 from .voters.leases import receive_lease_grant, receive_lease_request, repeat_lease_request
@@ -379,15 +379,11 @@ def _identify(core: Core, event: Received, header: Header) -> bool:
         _record_announced(core, peer, header)
         _learn_epoch_and_voters(core, header)  # Without voters, this node would dial all nodes of the gossip at once.
         return True
-    if about == header.sender:
-        return True
-    # Another node has this address now. The old one is not dialled, and counts as silent, until gossip or a message
-    # from it brings a new address.
-    core.peers[about].pings.expect_answer(core.now)
-    core.log("notice", f"PONG contains mismatching sender ID. About node {about} ({node.address}): {header.sender}")
-    core.set_view(core.view.amend(about, flags=node.flags | NOADDR, ip="", port=0, tls_port=0, bus_port=0))
-    core.cut(link)
-    return False
+    if about != header.sender:
+        receive_wrong_answer(core, core.peers[about], link, header.sender)
+    elif node.last_location is not None:
+        relocate(core, core.peers[about], *node.last_location)
+    return link in core.links
 
 
 # Role ---------------------------------------------------------------------------------------------------------------

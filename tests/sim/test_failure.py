@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import os
+from dataclasses import replace
 
 import pytest
 from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster.liveness.failure_detection import mark_failed
+from shardkv.cluster.topology import nodesconf
 from shardkv.cluster.topology.nodes import FAIL, PFAIL
 from tests.sim.conftest import NODE_TIMEOUT
 
@@ -111,6 +113,25 @@ def test_another_node_at_a_known_address_is_not_taken_for_the_old_one(cluster: C
     assert "fail" in cluster.view("n0").nodes[old].flag_text
     assert cluster.id("n2") not in cluster.view("n0").nodes
     cluster.check()
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_nodes_that_meet_the_wrong_node_for_a_while_find_each_other_again(cluster: Cluster, restarts: bool) -> None:
+    """All host names are out of date, so that every dial leads back to its own node. Then they are right again."""
+    names, dial, dials = list(cluster.hosts), cluster._dial, []
+    cluster._dial = lambda host, life, effect: dials.append(dial(host, life, replace(effect, ip=host.ip)))
+    cluster.crash(*names)
+    cluster.restart(*names)
+    cluster.wait(10)
+    assert len(dials) < 20 * len(names) * (len(names) - 1)
+    cluster._dial = dial
+    if restarts:
+        cluster.crash(*names)
+        for host in cluster.hosts.values():
+            host.disk = nodesconf.load(nodesconf.dump(host.disk))
+        cluster.restart(*names)
+    cluster.until(cluster.agreed, 10 * NODE_TIMEOUT, "the nodes agree")
+    assert not any("noaddr" in node.flag_text for name in names for node in cluster.view(name).nodes.values())
 
 
 def test_everyone_restarts_at_once_and_agrees_again(cluster: Cluster) -> None:

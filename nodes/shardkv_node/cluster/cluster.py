@@ -63,7 +63,6 @@ from .dialling import Dialler
 from .driver import ClusterDriver
 from .engine_lease import EngineLease
 from .following import Following
-from .former_addresses import former_addresses
 from .migration.commands import MigrationCommands
 from .migration.hidden_slots import HiddenSlots
 from .migration.import_tasks import SlotImports
@@ -439,9 +438,8 @@ class ClusterNode:
         self._proxy.view_changed()
 
     def _remember(self, before: ClusterView, view: ClusterView) -> None:
-        """Keep what clients and tools still need of the view before."""
-        sharding, tls = self._engine.sharding, self._config.tls_cluster
-        sharding.former_addresses = former_addresses(sharding.former_addresses, before, view, tls=tls)
+        """Keep what clients still need of the view before."""
+        sharding = self._engine.sharding
         if view.assigned:
             sharding.former_view = None
         elif len(view.nodes) == 1 and before.assigned and not before.me.slots:

@@ -13,7 +13,7 @@ from typing import Any
 from shardkv.errors import ReplyError
 
 from ..settings import Endpoint, Settings
-from ..topology.nodes import SLOTS, Node, bitmap_of, slots_of
+from ..topology.nodes import SLOTS, Location, Node, bitmap_of, slots_of
 from ..topology.view import ClusterView
 
 CLUSTER_DOWN = "CLUSTERDOWN The cluster is down"
@@ -160,7 +160,7 @@ def redirect(word: str, slot: int, node: Node, settings: Settings, tls: bool = F
     return ReplyError(f"{word} {slot} {endpoint}:{client_port(node, tls)}")
 
 
-def client_port(node: Node, tls: bool) -> int:
+def client_port(node: Node | Location, tls: bool) -> int:
     """The node's TLS or plain client port, or the other one if it has only that."""
     return (node.tls_port or node.port) if tls else (node.port or node.tls_port)
 

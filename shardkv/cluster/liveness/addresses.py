@@ -1,4 +1,9 @@
-"""Node addresses: how a node learns its own, and detects that a peer's has changed."""
+"""Node addresses: how a node learns its own, and detects that a peer's has changed.
+
+A wrong answer is a failed dial. If another node answers at a peer's address, the peer gets the flag NOADDR, as in
+Redis. But that may be due to an outdated host name, so the address is kept. This node goes on dialling it, and sends
+nothing there but one ping, until the peer answers there again or is heard of elsewhere.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +13,7 @@ from ..bus.messages import Header
 from ..bus.validation import valid_address
 from ..events import Received
 from ..peers import Peer
-from ..topology.nodes import NOADDR
+from ..topology.nodes import NOADDR, NodeId
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -42,14 +47,21 @@ def update_from_pong(core: Core, peer: Peer, header: Header) -> None:
         relocate(core, peer, *there)
 
 
+def receive_wrong_answer(core: Core, peer: Peer, link: int, sender: NodeId) -> None:
+    """Another node has answered on the link to a peer, which therefore counts as silent."""
+    node = core.view.nodes[peer.id]
+    peer.pings.expect_answer(core.now)
+    if not node.flags & NOADDR:
+        core.log("notice", f"PONG contains mismatching sender ID. About node {peer.id} ({node.address}): {sender}")
+        core.set_view(core.view.with_nodes([node.without_address()]))
+    core.cut(link)
+
+
 def relocate(core: Core, peer: Peer, ip: str, port: int, tls_port: int, bus_port: int) -> None:
     """Record a known node's new address and reconnect to it."""
     old = core.view.nodes[peer.id]
-    core.set_view(
-        core.view.amend(
-            peer.id, ip=ip, port=port or old.port, tls_port=tls_port, bus_port=bus_port, flags=old.flags & ~NOADDR
-        )
-    )
+    there = {"ip": ip, "port": port or old.port, "tls_port": tls_port, "bus_port": bus_port}
+    core.set_view(core.view.amend(peer.id, **there, flags=old.flags & ~NOADDR, last_location=None))
     new = core.view.nodes[peer.id]
     if new is old:
         return

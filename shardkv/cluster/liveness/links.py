@@ -96,7 +96,11 @@ def deadline(core: Core) -> float:
 
 
 def link_up(core: Core, peer: Peer) -> None:
-    """Send the first PING or MEET on a new outbound link."""
+    """Send the first PING or MEET on a new outbound link. That to a peer's last location is not used until the peer
+    has answered (``addresses.py``)."""
+    if core.view.nodes[peer.id].flags & NOADDR:
+        ping_without_gossip(core, peer)
+        return
     peer.links.mark_up()
     take_turn(core)
     core.schedule_check(peer, min(max(peer.links.check_at, core.now), core.now + core.settings.node_timeout * SILENCE))
@@ -129,7 +133,7 @@ def _look(core: Core, peer: Peer) -> None:
             ping(core, peer)
     elif peer.links.outbound is not None:
         _check_link(core, peer, timeout)
-    if peer.links.outbound is None and core.now >= _redial_at(core, peer) and not node.flags & NOADDR:
+    if peer.links.outbound is None and core.now >= _redial_at(core, peer) and node.can_be_dialled:
         request_dial(core, peer)
     if (
         peer.pings.unanswered_since
@@ -240,7 +244,7 @@ def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:
             elif peer.id in partners(core) or (peer.id in core.view.voter_list.ids and core.needs_lease):
                 # The pong will make the next ping due earlier than that.
                 moments.append(max(peer.pings.last_sent, core.now) + timeout * RENEWAL)
-    if peer.links.outbound is None and not node.flags & NOADDR and peer.id not in core.pacing.waiting:
+    if peer.links.outbound is None and node.can_be_dialled and peer.id not in core.pacing.waiting:
         moments.append(_redial_at(core, peer))
     if peer.pings.unanswered_since and not node.flags & (FAILING | HANDSHAKE):
         moments.append(_suspect_at(core, peer, timeout))

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from ..peers import Peer
 from ..timing import HANDSHAKES_AT_ONCE, QUICK_ANSWER
-from ..topology.nodes import FAILING, HANDSHAKE, NOADDR
+from ..topology.nodes import FAILING, HANDSHAKE
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -36,7 +36,7 @@ def take_turn(core: Core) -> None:
         del pacing.waiting[node]
         pacing.dialling.append(node)
         if (peer := core.peers.get(node)) is not None:
-            if peer.links.outbound is None and not core.view.nodes[node].flags & NOADDR:
+            if peer.links.outbound is None and core.view.nodes[node].can_be_dialled:
                 core.dial(peer)
             core.schedule_check(peer, core.now)
     pacing.next_turn = min(_turn_ends_at(core, node) for node in pacing.dialling) if pacing.waiting else inf

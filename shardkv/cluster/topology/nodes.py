@@ -7,7 +7,7 @@ constantly, take well under a microsecond for any number of slots.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sized
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from itertools import chain
 from typing import Final, NamedTuple, TypeAlias
@@ -48,6 +48,15 @@ FLAG_NAMES: Final[dict[int, str]] = {
 """Names in the order in which CLUSTER NODES lists them. MIGRATE_TO is not shown."""
 
 
+class Location(NamedTuple):
+    """The address of a node, with all its ports."""
+
+    ip: str
+    port: int
+    tls_port: int
+    bus_port: int
+
+
 @dataclass(frozen=True, slots=True)
 class Node:
     """A node's shared, persisted state. Liveness is kept outside the view (``peers.py``).
@@ -72,6 +81,7 @@ class Node:
     endpoint_port: int = 0  #: 0: it has none (``front.py``)
     replica_port: int = 0  #: likewise. It is not in nodes.conf
     metrics_port: int = 0  #: 0: it has none, or has not been heard yet. It is not in nodes.conf either
+    last_location: Location | None = None  #: with NOADDR: where it was until another node answered there
 
     @property
     def is_primary(self) -> bool:
@@ -100,6 +110,21 @@ class Node:
     def address(self) -> str:
         """For log lines: ``ip:port``."""
         return f"{self.ip}:{self.port}"
+
+    @property
+    def location(self) -> Location:
+        """Where it is, or else where it was last known to be."""
+        return self.last_location or Location(self.ip, self.port, self.tls_port, self.bus_port)
+
+    @property
+    def can_be_dialled(self) -> bool:
+        """Redis and earlier versions keep no last location for a node with NOADDR."""
+        return not self.flags & NOADDR or self.last_location is not None
+
+    def without_address(self) -> Node:
+        """This node after another one has answered at its address. Clients and replicas are no longer sent there."""
+        last = self.location if self.location.ip else None
+        return replace(self, flags=self.flags | NOADDR, ip="", port=0, tls_port=0, bus_port=0, last_location=last)
 
     @property
     def flag_text(self) -> str:

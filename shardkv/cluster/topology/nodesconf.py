@@ -18,7 +18,7 @@ commitment.
 
 The vars line comes last and every line ends with a newline, so any truncation is detected. The formats of Redis 7.0 and
 7.2+ are accepted: the address may have a bus port, a hostname and named extras
-(``ip:port@bus,hostname,shard-id=...,tls-port=...``).
+(``ip:port@bus,hostname,shard-id=...,tls-port=...``). A node with the flag ``noaddr`` has its last address there.
 """
 
 from __future__ import annotations
@@ -37,6 +37,7 @@ from .nodes import (
     MASTER,
     MIGRATE_TO,
     MYSELF,
+    NOADDR,
     PFAIL,
     SLAVE,
     SLOTS,
@@ -130,8 +131,9 @@ def _noted_text(noted: InSync) -> str:
 
 def _address(node: Node) -> str:
     extras = [f"shard-id={node.shard_id}"] if node.shard_id else []
-    if node.tls_port:
-        extras.append(f"tls-port={node.tls_port}")
+    ip, port, tls_port, bus_port = node.location
+    if tls_port:
+        extras.append(f"tls-port={tls_port}")
     if node.human_nodename:
         extras.append(f"nodename={node.human_nodename}")
     if node.zone:
@@ -139,7 +141,7 @@ def _address(node: Node) -> str:
     if node.endpoint_port:
         extras.append(f"endpoint-port={node.endpoint_port}")
     names = ",".join([node.hostname, *extras])
-    return f"{node.ip}:{node.port}@{node.bus_port}" + (f",{names}" if names else "")
+    return f"{ip}:{port}@{bus_port}" + (f",{names}" if names else "")
 
 
 def node_line(view: ClusterView, node: Node, seen: Liveness, address: str, *, opened: bool = False) -> str:
@@ -216,6 +218,8 @@ class _Reader:
         if not valid_id(identity) or identity in self.nodes:
             raise ValueError(f"invalid or duplicate node id: {identity}")
         node = _with_address(Node(identity, flags=_flags(flags), config_epoch=_number(epoch)), address)
+        if node.flags & NOADDR:
+            node = node.without_address()
         if primary != "-":
             if not valid_id(primary) or not node.is_replica:
                 raise ValueError(f"not the id of a replica's primary: {primary}")

@@ -51,7 +51,6 @@ class Sharding:
         self.cluster: ClusterPort | None = None
         #: the cluster from which this node was removed, until it joins one or gets slots
         self.former_view: ClusterView | None = None
-        self.former_addresses: dict[str, str] = {}  #: by ID, of the peers whose address another node has taken
         self.forwarder: ForwarderPort | None = None
         self.transactions: TransactionsPort | None = None
         #: blocks the client of a script that has strayed, and finishes that as a transaction

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from ....acl.selector import Reason
+from ....cluster.clients.routing import client_port
 from ....cluster.proxy.reports import MERGED_SECTIONS, lacking
 from ....pubsub.channels import ChannelKind
 from ....resp.info_text import field_lines, one_word
@@ -24,6 +25,7 @@ from .replication import replication
 
 if TYPE_CHECKING:
     from ....cluster.machine import ClusterMachine
+    from ....cluster.topology.view import ClusterView
 
 Section: TypeAlias = "Callable[[Context, Facts], Fields]"
 
@@ -243,7 +245,7 @@ def _cluster(ctx: Context, facts: Facts) -> Fields:
         yield "shardkv_last_write", f"term={position.term},epoch={position.epoch},offset={position.offset}"
         yield "shardkv_wanted_replicas", ctx.config.cluster_replicas
         yield "shardkv_host_change", " ".join(ctx.config.cluster_host_change.split())
-        yield "shardkv_former_addresses", ",".join(map("=".join, ctx.sharding.former_addresses.items()))
+        yield "shardkv_former_addresses", ",".join(_former_addresses(cluster.machine.view, tls=ctx.config.tls_cluster))
     if cluster is not None and _mode(ctx, facts) == "cluster":
         yield from _stale_files(ctx, cluster.machine)
     if cluster is not None and ctx.config.endpoint_port:
@@ -251,6 +253,13 @@ def _cluster(ctx: Context, facts: Facts) -> Fields:
     transactions = ctx.sharding.transactions
     if transactions is not None and (ctx.sharding.spanning or ctx.sharding.ledger):
         yield from transactions.statistics()
+
+
+def _former_addresses(view: ClusterView, *, tls: bool) -> Iterator[str]:
+    """Where the peers were at whose addresses other nodes have answered."""
+    for node in view.nodes.values():
+        if (there := node.last_location) is not None:
+            yield f"{node.id}={there.ip}:{client_port(there, tls)}"
 
 
 def _stale_files(ctx: Context, machine: ClusterMachine) -> Fields:
