@@ -21,11 +21,13 @@ from shardkv_cli.cluster.lost_slots import assign, lost_primaries
 from shardkv_cli.cluster.migration.by_key import migrate_keys
 from shardkv_cli.cluster.recovery_plan import obstacles, plan_shards, require_named
 from shardkv_cli.cluster.survey import SignOfLife
+from shardkv_cli.cluster.verdicts import Verdict, verdict_on
 from shardkv_cli.exits import Failure, Resumable, Unchanged, Unverified
 from shardkv_cli.keeping import execution
 from shardkv_cli.keeping.assessment import Silence, model_of
 from shardkv_cli.keeping.host_change import HostChange
 from shardkv_cli.keeping.model import Attach, Forget, Release
+from shardkv_cli.keeping.planner import Goal, plan
 from shardkv_cli.server_texts import reason_in
 
 from shardkv.cluster.failover.position import Position
@@ -96,11 +98,6 @@ def test_a_node_with_a_sign_of_life_is_not_called_lost_or_given_up(sign):
     for seen in (without(TWO_SHARDS, "c1 d1", sign), without(without(TWO_SHARDS, "c1"), "d1", sign)):
         with pytest.raises(Unchanged, match="a node that runs is not given up"):
             lost_primaries(seen)
-    seen = without(SHARD, "c1", sign)
-    assert not Silence(0).lost(seen, 0)
-    change = HostChange(PLACE, [], "c", Access(), 1)
-    assert not change._lost(seen)
-    assert "until it is stopped" in change._obstacle(seen)
 
 
 def test_a_silent_node_can_be_given_up():
@@ -109,7 +106,64 @@ def test_a_silent_node_can_be_given_up():
     require_named(seen, {"a", "b"})
     assert not list(obstacles(seen))
     assert [node.line.id for node in lost_primaries(without(TWO_SHARDS, "c1 d1"))] == ["c1"]
-    assert Silence(0).lost(seen, 0) == HostChange(PLACE, [], "a", Access(), 1)._lost(seen) == {"a1", "b1"}
+
+
+#: The replica d1 of a shard with three copies does not answer. e1 is the only node of its shard, and has no vote.
+FIVE = cluster("a1 b1 d1", "e1", spares="c1 f1", voters="a1 b1 c1")
+
+
+def still_heard_by(voter, seen):
+    return but(seen, voter, view=next(node.view for node in agreed(FIVE).nodes if node.line.id == voter))
+
+
+#: How a node can be absent, and the verdict on it.
+ABSENCES = {
+    "silent": (lambda name: without(FIVE, name), Verdict.LOST),
+    "with a new node at its address": (
+        lambda name: but(without(FIVE, name, flags=("noaddr",)), name, is_address_taken=True),
+        Verdict.REINSTALLED,
+    ),
+    "just fallen silent": (lambda name: without(FIVE, name, flags=()), Verdict.MAY_RUN),
+    "heard by one voter": (lambda name: still_heard_by("c1", without(FIVE, name)), Verdict.MAY_RUN),
+    "with a new node at its address, but heard by one voter": (
+        lambda name: still_heard_by("c1", but(without(FIVE, name), name, is_address_taken=True)),
+        Verdict.MAY_RUN,
+    ),
+    **{sign.name: (lambda name, sign=sign: without(FIVE, name, sign), Verdict.MAY_RUN) for sign in SignOfLife},
+}
+
+
+def succeeds(call):
+    try:
+        return bool(call())
+    except Unchanged:
+        return False
+
+
+@pytest.mark.parametrize("absence", ABSENCES)
+def test_all_five_commands_give_up_the_same_nodes(absence):
+    make, verdict = ABSENCES[absence]
+    seen, without_a_shard = make("d1"), make("e1")
+    change = HostChange(PLACE, [], "d", Access(), 1)
+    change._leaving = {"d1"}
+    keepers_steps, _ = plan(model_of(seen, Silence(0).failed(seen, 0)), Goal(2, 0))
+    gives_up = {
+        "check": "shardkv-admin" in said(seen),
+        "recover": succeeds(lambda: require_named(seen, {"d"}) or not any(obstacles(seen))),
+        "fix": succeeds(lambda: lost_primaries(without_a_shard)),
+        "remove-host": change._lost(seen) == {"d1"} and not change._obstacle(seen),
+        "keeper": any(isinstance(step, Forget) for step in keepers_steps),
+    }
+    assert verdict_on(seen, next(node for node in seen.nodes if node.failure)) is verdict
+    assert gives_up == dict.fromkeys(gives_up, verdict.is_lost)
+
+
+@pytest.mark.parametrize("sign", SignOfLife)
+def test_a_replica_that_has_failed_is_replaced_although_it_may_run(sign):
+    seen = without(cluster("a1 b1", spares="c1 d1 e1", voters="a1 d1 e1"), "b1", sign)
+    steps, _ = plan(model_of(seen, Silence(0).failed(seen, 0)), Goal(1, 1))
+    assert [str(step) for step in steps] == ["c:1 becomes a replica of a:1"]
+    assert not HostChange(PLACE, [Address("f", 1)], None, Access(), 1)._obstacle(seen)
 
 
 def test_a_node_that_one_voter_still_hears_is_not_called_lost():
@@ -122,7 +176,24 @@ def test_an_expired_certificate_has_its_own_advice():
     assert "Next:  renew the certificate" in said(without(SHARD, "a1 b1", SignOfLife.EXPIRED_CERTIFICATE))
 
 
+@pytest.mark.parametrize(
+    ("has_copy", "advised"), [(True, "CLUSTER FAILOVER TAKEOVER"), (False, "replicate a:1 d:1 a:1")]
+)
+def test_only_a_replica_with_a_copy_is_advised_to_replace_a_rolled_back_primary(has_copy, advised):
+    seen = agreed(but(TWO_SHARDS, "d1", has_rolled_back_primary=True, has_data_of_another_shard=not has_copy))
+    assert said(seen).endswith(advised)
+
+
 # recover and fix
+
+
+@pytest.mark.parametrize(("stale", "is_refused"), [("b1", True), ("d1", True), ("g1", False)])
+def test_fix_refuses_only_the_repairs_that_rest_on_a_node_with_outdated_files(stale, is_refused):
+    seen = agreed(but(cluster("a1 b1", "c1 d1", "f1 g1"), stale, refuses_full_sync=True))
+    move = fix.Repair("finish", 0, *(node for node in seen.nodes if node.line.id in ("a1", "c1")))
+    assert succeeds(lambda: not fix._require_current_files(seen, [move], concerns_all=False)) != is_refused
+    assert not succeeds(lambda: not fix._require_current_files(seen, [fix.Repair("assign", 0)], concerns_all=False))
+    fix._require_current_files(seen, [], concerns_all=False)
 
 
 @pytest.mark.parametrize(
@@ -155,7 +226,7 @@ def test_recover_continues_from_a_replica_that_is_ahead_of_its_restarted_primary
 @pytest.mark.parametrize(
     ("surveys", "refusal"),
     [
-        ([without(TWO_SHARDS, "c1 d1", flags=())], "does not count c:1 as failed"),
+        ([without(TWO_SHARDS, "c1 d1", flags=())], "does not count node c1 of c as failed"),
         ([without(TWO_SHARDS, "c1 d1 b1 e1")], "most voters do not answer"),
         ([without(TWO_SHARDS, names) for names in ("c1 d1", "c1")], "since the plan was made"),
     ],

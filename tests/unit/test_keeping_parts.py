@@ -57,16 +57,16 @@ def test_a_silent_node_is_in_doubt_until_it_has_failed_for_long_enough() -> None
     silence = Silence(60)
     late = seen(A, B, C, line("x", primary="a"), silent="x")
     failed = seen(A, B, C, line("x", primary="a", flags=("fail",)), silent="x")
-    assert silence.lost(late, 0) == frozenset()
-    assert silence.lost(failed, 59) == frozenset()
+    assert silence.failed(late, 0) == frozenset()
+    assert silence.failed(failed, 59) == frozenset()
     assert model_of(failed).doubts == ("127.0.0.1:7120 cannot be reached", "127.0.0.1:7120 is marked as failed")
-    assert silence.lost(late, 100) == frozenset(), "its peers hear it: it is only we who don't"
-    assert silence.lost(failed, 100) == {"x"}
+    assert silence.failed(late, 100) == frozenset(), "its peers hear it: it is only we who don't"
+    assert silence.failed(failed, 100) == {"x"}
     picture = model_of(failed, {"x"})
     assert picture.doubts == ()
     assert [member.gone for member in picture.members] == [False, False, False, True]
-    silence.lost(seen(A, B, C), 101)
-    assert silence.lost(failed, 102) == frozenset()
+    silence.failed(seen(A, B, C), 101)
+    assert silence.failed(failed, 102) == frozenset()
 
 
 def test_a_node_that_has_left_or_was_forgotten_is_not_believed(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -7,11 +7,33 @@ from functools import cmp_to_key
 
 from shardkv.cluster.failover.position import Position
 
+from ..shell_commands import takeover_command
 from .survey import NodeReport, Survey
+from .verdicts import has_shown_life
 from .view import SLOTS
 
 
-def best_first(copies: Sequence[NodeReport]) -> list[NodeReport]:
+def running_replicas(seen: Survey, primary: NodeReport) -> list[NodeReport]:
+    """The replicas of a primary that answer."""
+    return [node for node in seen.nodes if node.line.primary == primary.line.id and node.failure is None]
+
+
+def heirs_of(seen: Survey, primary: NodeReport) -> list[NodeReport]:
+    """The replicas of a primary that answer and have a copy of its shard, the best successor first."""
+    return heirs_among(running_replicas(seen, primary))
+
+
+def heirs_among(replicas: Sequence[NodeReport]) -> list[NodeReport]:
+    """Those running replicas of one primary that have a copy of its shard, the best successor first."""
+    return _best_first([node for node in replicas if node.has_copy])
+
+
+def takeover_by(replicas: Sequence[NodeReport]) -> str:
+    """The command with which the best of these replicas takes over; empty if none of them has a copy."""
+    return next((takeover_command(heir.address) for heir in heirs_among(replicas)), "")
+
+
+def _best_first(copies: Sequence[NodeReport]) -> list[NodeReport]:
     """Sort running nodes of one shard by their last write, as the nodes do when they compare their data.
 
     Redis and versions before 0.9.0 tell only whether they are in the in-sync set, and their replication offsets.
@@ -38,8 +60,10 @@ def why_irreplaceable(seen: Survey, node: NodeReport) -> str:
         if other.phase == "comparing" and node.line.id in other.not_ready_nodes:
             return f"{risk}, and {other.address} waits for them"
     primary = seen.primary_of(node)
-    has_data = node.keys or node.sign_of_life or node.phase == "loading" or (node.last_write and node.last_write.offset)
-    if primary is None or not primary.line.slots or not has_data:
+    has_data = (
+        node.keys or has_shown_life(node) or node.phase == "loading" or (node.last_write and node.last_write.offset)
+    )
+    if primary is None or not primary.line.slots or not has_data or not node.has_copy:
         return ""
     if primary.failure is not None:
         return f"{risk}, because its primary does not answer"

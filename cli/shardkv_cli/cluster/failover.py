@@ -16,9 +16,9 @@ from ..exits import Failure, Resumable, Unchanged, run
 from ..render import errors_as_json, finish
 from ..waiting import POLL_SECONDS, until
 from .change_options import changing_options, confirmed, find, if_unfinished, look, print_lines
+from .copies import heirs_of
 from .members import all_nodes_see
 from .placement import spreading_failovers
-from .remedies import heirs_of
 from .risks import electable_shards, failover_obstacle
 from .survey import NodeReport, Survey, read_view, survey
 

@@ -4,8 +4,8 @@ If a slot is open on both source and target, or the target has taken it, its mig
 on the source, it is closed, but not while the target is unreachable: the source would create its keys a second time.
 If it is open only on the target, its keys are moved back to the owner first. If several nodes import a slot, the move
 to the last one is finished, and that node also gets the others' keys. An unassigned slot goes to the primary that has
-keys in it, and empty ones are spread (``lost_slots.py``). Nothing is repaired while a node's files are out of date, or
-while only a replica has the keys of such a slot.
+keys in it, and empty ones are spread (``lost_slots.py``). Nothing is repaired on the word of a node whose files are
+out of date, or while only a replica has the keys of such a slot.
 
 Shards whose search definitions or functions differ get the latest version of each (``definitions.py``).
 """
@@ -158,10 +158,19 @@ def _lines_of(todo: Sequence[Repair], lost: Sequence[NodeReport]) -> list[str]:
 
 async def _require_certainty(seen: Survey, access: Access, *, may_lose_keys: bool) -> None:
     """Raises Failure if a repair would have to guess which node's keys are the right ones."""
-    for finding, advice in stale_nodes(seen):
-        raise Unchanged(finding.text, advice)
     if not may_lose_keys and (unassigned := [repair.slot for repair in repairs(seen) if repair.how == "assign"]):
         await require_no_other_keys(seen, unassigned, access)
+
+
+def _require_current_files(seen: Survey, todo: Sequence[Repair], *, concerns_all: bool) -> None:
+    """Raises Failure if a repair rests on a node whose files are out of date. Each rests on the node that was asked,
+    and on the shards between which its keys move."""
+    heads = {node.line.id for repair in todo for node in (repair.source, repair.target) if node is not None}
+    places = {str(node.address) for node in seen.nodes if heads & {node.line.id, node.line.primary}}
+    concerns_all |= any(repair.how == "assign" for repair in todo)
+    for finding, advice in stale_nodes(seen):
+        if concerns_all or (todo and not {*places, str(seen.asked)}.isdisjoint(finding.nodes)):
+            raise Unchanged(finding.text, advice)
 
 
 def _require_service(seen: Survey) -> None:
@@ -194,10 +203,12 @@ def fix(
     with errors_as_json(as_json, command="fix", result="failed"):
         seen = run(lambda: survey(address, access))
         todo, lost = repairs(seen), lost_primaries(seen) if give_up_lost_slots else []
+        _require_current_files(seen, todo, concerns_all=bool(lost))
         run(lambda: _require_certainty(seen, access, may_lose_keys=give_up_lost_slots))
         if lost:
             takers_among(primaries_of(seen))
         differences = [text for _, text in run(lambda: definitions.compare(seen, access)).differences()]
+        _require_current_files(seen, (), concerns_all=bool(differences))
         if not todo and not lost and not differences:
             _require_service(seen)
             finish("fix", "nothing to do", as_json, "Nothing to fix.", repairs=[])

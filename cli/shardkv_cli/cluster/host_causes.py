@@ -9,13 +9,13 @@ from typing import Final
 from ..address import Address
 from ..server_texts import disk_error_in
 from ..shell_commands import admin_command, redis_cli_command, waiting_command
+from .copies import heirs_of
 from .findings import Cause, Finding
 from .intentions import HOST_CHANGE, WANTED_REPLICAS, Change, unfinished_change
-from .remedies import heirs_of, host_name, lost_nodes, needs_recovery, recovery_command
+from .remedies import absent_nodes, host_name, needs_recovery, recovery_command
 from .risks import voters_of
-from .signs_of_life import has_lost_files, how_to_reach, may_run
-from .signs_of_life import suspects as suspects
 from .survey import NodeReport, Survey
+from .verdicts import Verdict, has_shown_life, how_to_reach, verdict_on
 
 _REFUSALS: Final = frozenset({"not-ready", "durability", "refuses-writes"})
 _CHANGING_ROLES: Final = frozenset({"state", "disagreement", "conflict", "copying"})
@@ -38,15 +38,15 @@ def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
             if finding.kind in kinds and not (finding.kind == "refuses-writes" and full.intersection(finding.nodes))
         ]
 
-    causes, silent = [], [node for node in lost_nodes(seen) if not node.has_disk_fault]
+    causes, silent = [], [node for node in absent_nodes(seen) if not node.has_disk_fault]
     faulty = [node for node in seen.nodes if node.has_disk_fault or node.nodes_conf_error]
-    lost = [node for node in silent if _is_missed(seen, node) and not may_run(seen, node)]
+    lost = [node for node in silent if verdict_on(seen, node).is_lost]
     hidden = [node for node in silent if node not in lost]
-    for sign in dict.fromkeys(node.sign_of_life for node in hidden):
-        nodes = [node for node in hidden if node.sign_of_life is sign]
+    for step in dict.fromkeys(map(how_to_reach, hidden)):
+        nodes = [node for node in hidden if how_to_reach(node) == step]
         lines = [f"this tool cannot ask {_named(seen, nodes)}, which may be running.", str(nodes[0].failure)]
         # Nodes that refuse this tool often refuse their peers too.
-        causes.append(Cause(lines, [how_to_reach(nodes[0])], symptoms(_OUTAGE if sign else {"unreachable"})))
+        causes.append(Cause(lines, [step], symptoms(_OUTAGE if has_shown_life(nodes[0]) else {"unreachable"})))
     if faulty:  # A node that cannot write cannot take part in a recovery either.
         error = faulty[0].nodes_conf_error or disk_error_in(faulty[0].not_ready)
         text = f"{_named(seen, faulty)} cannot write to disk: {error}."
@@ -84,8 +84,8 @@ def cut_off_nodes(seen: Survey) -> list[NodeReport]:
     return [node for node in seen.nodes if node.failure is None and 2 * votes[node.line.id] > len(voters)]
 
 
-def _is_missed(seen: Survey, node: NodeReport) -> bool:
-    return has_lost_files(node) or not node.line.connected or any(suspects(other, node) for other in seen.nodes)
+def _not_reinstalled(seen: Survey, lost: Sequence[NodeReport]) -> list[NodeReport]:
+    return [node for node in lost if verdict_on(seen, node) is not Verdict.REINSTALLED]
 
 
 def _place(node: NodeReport) -> Address:
@@ -113,7 +113,8 @@ def _are_several(seen: Survey, nodes: Sequence[NodeReport]) -> bool:
 
 
 def _describe_loss(seen: Survey, lost: Sequence[NodeReport]) -> str:
-    wiped, down = [node for node in lost if has_lost_files(node)], [node for node in lost if not has_lost_files(node)]
+    down = _not_reinstalled(seen, lost)
+    wiped = [node for node in lost if node not in down]
     parts = [f"{_named(seen, wiped)} came back without the old files"] if wiped else []
     if down:
         risk = ", and may have writes that the others lack" * _holds_up_shards(seen, lost)
@@ -126,10 +127,10 @@ def _holds_up_shards(seen: Survey, lost: Sequence[NodeReport]) -> bool:
 
 
 def _advice_for_loss(seen: Survey, lost: Sequence[NodeReport]) -> list[str]:
-    if len(lost) < len(lost_nodes(seen)):  # The others may have the best copies, or may still serve.
+    if len(lost) < len(absent_nodes(seen)):  # The others may have the best copies, or may still serve.
         return ["start what is down, or repair the network. No node is given up until this tool can ask all that run."]
     effect, command = _way_without(seen, lost)
-    if not (down := [node for node in lost if not has_lost_files(node)]):
+    if not (down := _not_reinstalled(seen, lost)):
         return [f"if those files are gone for good, {effect}:", command]
     them, they_are = ("them", "they are") if _are_several(seen, down) else ("it", "it is")
     return [
@@ -152,7 +153,7 @@ def _way_without(seen: Survey, lost: Sequence[NodeReport]) -> tuple[str, str]:
         return "this finishes the change of hosts", change.command(seen.asked)
     if not _are_whole_hosts(seen, first):
         return f"this removes {_named(seen, lost[:1])}", admin_command("remove-node", seen.asked, lost[0].line.id[:8])
-    if all(map(has_lost_files, first)):
+    if not _not_reinstalled(seen, first):
         return "this fills the new nodes from the other hosts", Change(
             sorted(map(_place, first)), first[0].host
         ).command(seen.asked)
@@ -166,7 +167,7 @@ def _advice_for_disks(seen: Survey, faulty: Sequence[NodeReport]) -> list[str]:
     first = "make room on that disk or repair it, but delete nothing in appendonlydir."
     if saves := [redis_cli_command(node.address, "BGSAVE") for node in faulty if node.save_failed]:
         return [f"{first} Then save:", "; ".join(saves)]
-    if any(not node.has_disk_fault for node in lost_nodes(seen)):  # The cluster does not become healthy by waiting.
+    if any(not node.has_disk_fault for node in absent_nodes(seen)):  # The cluster does not become healthy by waiting.
         return [f"{first} Then check again."]
     return [f"{first} Then wait:", waiting_command(seen.asked)]
 

@@ -22,6 +22,7 @@ from .forming import examine_one, form
 from .members import attach, join, remove_from_cluster
 from .plan import FEWEST_VOTERS, MOST_VOTERS, ClusterPlan, arrange
 from .survey import NodeReport, Survey, read_view, survey
+from .verdicts import has_failed
 from .view import NodeLine
 from .voters import change_voters
 
@@ -103,7 +104,7 @@ async def _settle(seen: Survey, own: str, views: Sequence[View | Failure], acces
         raise Failure("not all peers have joined and copied the data")
     for node in seen.nodes:
         if node.line.id not in ids and node.failure is not None:
-            if not {"fail", "noaddr"}.intersection(node.line.flags):
+            if not has_failed(seen, node):
                 raise Failure(f"{node.address} is no peer and does not answer, but is not marked as failed")
             await remove_from_cluster(seen, node, access)
             return f"removed the lost node {node.line.id}"

@@ -8,15 +8,16 @@ from itertools import chain, combinations
 from ..access import Access
 from ..client import all_or_first_failure, connect, each
 from ..exits import Unchanged
-from ..shell_commands import redis_cli_command, takeover_command
+from ..shell_commands import redis_cli_command
 from .change_options import primaries_of
+from .copies import heirs_of, takeover_by
 from .members import remove_from_cluster
 from .migration.atomic import keys_by_slot
 from .migration.mover import Mover
 from .migration.plan import spread
-from .remedies import for_lost_node, has_lost_most_voters, heirs_of, lost_nodes
-from .signs_of_life import require_silent
+from .remedies import absent_nodes, for_lost_node, has_lost_most_voters
 from .survey import NodeReport, Survey, read_view, survey
+from .verdicts import require_lost
 from .view import show_ranges, to_ranges
 
 
@@ -24,15 +25,14 @@ def lost_primaries(seen: Survey) -> list[NodeReport]:
     """The primaries with slots of whose shard no copy answers. Raises Failure if they cannot be given up."""
     lost = [node for node in seen.nodes if node.line.slots and node.failure is not None and not heirs_of(seen, node)]
     ids = {node.line.id for node in lost}
-    require_silent(node for node in seen.nodes if ids & {node.line.id, node.line.primary})
-    without_copy = {node.line.id for node in seen.nodes if node.has_data_of_another_shard}
-    for node in seen.nodes:
-        for line in node.view or ():
-            may_have_copy = ids & {line.id, line.primary} and line.id not in without_copy
-            if may_have_copy and not {"fail", "fail?", "noaddr"}.intersection(line.flags):
+    require_lost(seen, (node for node in absent_nodes(seen) if ids & {node.line.id, node.line.primary}))
+    surveyed = {node.line.id: node for node in seen.nodes}
+    for node in seen.nodes:  # Another node may know of a replica that the one that was asked has missed.
+        for line in (line for line in node.view or () if line.primary in ids):
+            replica = surveyed.get(line.id)
+            if replica is None or (replica.failure is None and replica.has_copy):
                 raise Unchanged(
-                    f"{node.address} does not count {line.address} as failed, so its slots are not given up. If it has "
-                    "just failed, wait for one node timeout"
+                    f"{node.address} counts {line.address} as a replica of a lost primary", hint="see check"
                 )
     if lost and has_lost_most_voters(seen):
         raise Unchanged("most voters do not answer", for_lost_node(seen, lost[0]))
@@ -43,7 +43,7 @@ async def forget_shards(primaries: Sequence[NodeReport], seen: Survey, access: A
     """Remove these primaries and their lost replicas, which leaves their slots unassigned. Returns the cluster after
     it."""
     ids = {node.line.id for node in primaries}
-    for node in [*(node for node in lost_nodes(seen) if node.line.primary in ids), *primaries]:
+    for node in [*(node for node in absent_nodes(seen) if node.line.primary in ids), *primaries]:
         await remove_from_cluster(seen, node, access)
         seen = await survey(seen.asked, access)
     return seen
@@ -72,10 +72,11 @@ async def require_no_other_keys(seen: Survey, slots: Sequence[int], access: Acce
     for node in running:
         head = node.line.primary or node.line.id
         if hidden := filled[node.line.id] - (filled.get(head, set()) if head in heads else set()):
+            takeover = takeover_by([node])
             raise Unchanged(
                 f"{node.address} has keys of the unassigned slots {show_ranges(to_ranges(hidden)):.100}, which no "
                 "primary of its shard has",
-                f"--give-up-lost-slots gives them up. To keep them, run this first: {takeover_command(node.address)}",
+                "--give-up-lost-slots gives them up" + f". To keep them, run this first: {takeover}" * bool(takeover),
             )
     for one, other in combinations((node for node in running if node.line.id in heads), 2):
         if shared := filled[one.line.id] & filled[other.line.id]:

@@ -36,6 +36,7 @@ from .change_options import (
     protect_copy_now,
 )
 from .configuration import configurations
+from .copies import running_replicas
 from .forecast import forecast_memory, require_room
 from .forming import NotMet, examine_one, invite
 from .intentions import WANTED_REPLICAS
@@ -44,10 +45,11 @@ from .migration.plan import MoveError, drain
 from .placement import choose_shard
 from .plan import FEWEST_VOTERS, Member
 from .preflight import NETWORK_ADVICE, require_compatible
-from .remedies import for_lost_node, running_replicas
+from .remedies import for_lost_node
 from .reshard import lines_of
 from .single_endpoint import match_options
 from .survey import NodeReport, Survey, read_linked, read_options, read_view, survey
+from .verdicts import require_lost
 from .voters import best_voters, change_voters, voters_without
 
 #: How long it may take until all nodes have connected to a new one.
@@ -354,7 +356,8 @@ async def remove_from_cluster(
             alone = any(line.myself and line.is_primary for line in await read_view(client))
             if alone and await client.number("DBSIZE"):
                 raise Failure(f"{leaving.address} still holds keys of slots that are no longer its own; not reset")
-            await reset(client, "SOFT")
+            # A soft reset would keep its records of in-sync sets, which are of no use now.
+            await reset(client, "HARD" if leaving.quorum and not leaving.voters_record_sets else "SOFT")
 
 
 async def forget_everywhere(seen: Survey, node_id: str, access: Access) -> None:
@@ -370,12 +373,13 @@ async def forget_everywhere(seen: Survey, node_id: str, access: Access) -> None:
     all_or_first_failure(await each(others, forget))
 
 
-async def give_up_everywhere(seen: Survey, node_ids: Sequence[str], access: Access) -> None:
+async def give_up_everywhere(seen: Survey, lost: Sequence[NodeReport], access: Access) -> None:
     """Make the running nodes keep lost nodes out for good. They must still be forgotten. Raises Failure."""
+    require_lost(seen, lost)
 
     async def refuses(node: NodeReport) -> bool:
         async with connect(node.address, access) as client:
-            replies = await client.many([("CLUSTER", "GIVEUP", node_id) for node_id in node_ids])
+            replies = await client.many([("CLUSTER", "GIVEUP", each.line.id) for each in lost])
         return any(isinstance(reply, ReplyError) and not says(reply, Error.UNKNOWN_NODE) for reply in replies)
 
     if any(all_or_first_failure(await each([node for node in seen.nodes if node.failure is None], refuses))):

@@ -32,6 +32,7 @@ from .change_options import (
     print_lines,
 )
 from .check import examine, single_copies
+from .copies import heirs_of
 from .diagnosis import diagnose, is_serving
 from .failover import promote_replica
 from .lost_slots import assign
@@ -40,7 +41,7 @@ from .migration.mover import Mover
 from .migration.plan import slots_of
 from .plan import FEWEST_VOTERS
 from .recovery_plan import obstacles, plan_shards, require_named
-from .remedies import has_lost_most_voters, heirs_of, lost_nodes
+from .remedies import absent_nodes, has_lost_most_voters
 from .survey import Survey, survey
 from .voters import best_voters, change_voters
 
@@ -72,7 +73,7 @@ class Recovery:
             raise Resumable(f"{failure.after_changes} (the recovery has begun: check says how to go on)") from None
 
     async def _take_steps(self, seen: Survey) -> Survey:
-        await give_up_everywhere(seen, sorted(_losses(seen)), self._access)
+        await give_up_everywhere(seen, absent_nodes(seen), self._access)
         while heir := next((each.best for each in plan_shards(seen) if each.best not in (None, each.primary)), None):
             try:
                 await promote_replica(heir, self._access, "TAKEOVER")
@@ -80,11 +81,11 @@ class Recovery:
                 if not says(refused.reply, Error.NOT_A_REPLICA):  # Otherwise it has just been elected.
                     raise
             seen = await self.look()
-        if any(node.votes for node in lost_nodes(seen)) or 0 < sum(node.votes for node in seen.nodes) < FEWEST_VOTERS:
+        if any(node.votes for node in absent_nodes(seen)) or 0 < sum(node.votes for node in seen.nodes) < FEWEST_VOTERS:
             await change_voters(seen, best_voters(seen), self._access, force=has_lost_most_voters(seen))
             seen = await self.look()
-        orphaned = [slot for node in lost_nodes(seen) for slot in slots_of(node)]
-        for node in sorted(lost_nodes(seen), key=lambda node: node.line.is_primary):
+        orphaned = [slot for node in absent_nodes(seen) for slot in slots_of(node)]
+        for node in sorted(absent_nodes(seen), key=lambda node: node.line.is_primary):
             if not (node.line.slots and heirs_of(seen, node)):  # A copy that has just returned keeps its data.
                 await move_replicas(reassign_replicas(seen, node), self._access)
             await forget_everywhere(seen, node.line.id, self._access)
@@ -112,7 +113,7 @@ class Recovery:
 
 
 def _losses(seen: Survey) -> set[str]:
-    return {node.line.id for node in lost_nodes(seen)}
+    return {node.line.id for node in absent_nodes(seen)}
 
 
 def _unfinished(seen: Survey) -> str:
@@ -175,7 +176,7 @@ def recover(
             raise Unchanged(f"{len(empty)} shard(s) have no copy left: --give-up-lost-slots gives up all their keys")
         if not as_json or not (yes or dry_run):
             warning = (
-                f"{len(lost_nodes(seen))} node(s) of {' and '.join(hosts)} are forgotten. They must be stopped, and "
+                f"{len(absent_nodes(seen))} node(s) of {' and '.join(hosts)} are forgotten. They must be stopped, and "
                 "must never start again with their files, or the cluster can split."
             )
             print_lines(as_json, *map(str, shards), warning)

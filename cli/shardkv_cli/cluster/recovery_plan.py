@@ -6,11 +6,11 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
 from ..exits import Unchanged
-from .copies import is_ahead
-from .remedies import heirs_of, host_name, lost_nodes
+from .copies import heirs_of, is_ahead
+from .remedies import absent_nodes, host_name
 from .risks import voters_of
-from .signs_of_life import require_silent, suspects
 from .survey import NodeReport, Survey
+from .verdicts import has_shown_life, require_lost, why_not_lost
 from .view import show_ranges
 
 
@@ -57,8 +57,8 @@ def _tells_last_write(node: NodeReport) -> bool:
 
 def require_named(seen: Survey, hosts: Collection[str]) -> None:
     """Raises Failure unless these are the hosts of the nodes that do not answer."""
-    lost = lost_nodes(seen)
-    require_silent(lost)
+    lost = absent_nodes(seen)
+    require_lost(seen, filter(has_shown_life, lost))  # For the other nodes it is enough to wait.
     if not lost:
         raise Unchanged("all nodes of the cluster answer, so no host is given up")
     silent = set(map(host_name, lost))
@@ -72,13 +72,7 @@ def obstacles(seen: Survey) -> Iterator[str]:
     """Why the best copies cannot be chosen yet."""
     survivors = [node for node in seen.nodes if node.failure is None]
     voters = [node for node in voters_of(seen) if node.failure is None]
-    for node in lost_nodes(seen):
-        for voter in voters:
-            if any(line.id == node.line.id for line in voter.view or ()) and not suspects(voter, node):
-                yield f"{voter.address} does not count node {node.line.id[:8]} of {host_name(node)} as failed"
-        # Only the voters watch all nodes.
-        if not voters and node.line.connected and not any(suspects(other, node) for other in survivors):
-            yield f"no node counts {node.address} as failed"
+    yield from filter(None, (why_not_lost(seen, node) for node in absent_nodes(seen)))
     for node in survivors:
         if node.nodes_conf_error:
             yield f"{node.address} cannot write its nodes.conf: {node.nodes_conf_error}"

@@ -12,13 +12,13 @@ from typing import Final
 
 from ..address import Address
 from ..shell_commands import admin_command, redis_cli_command, waiting_command
-from .copies import best_first
+from .copies import heirs_of
 from .findings import Advice, Finding
 from .migration.plan import slots_of
 from .plan import Member
-from .signs_of_life import how_to_reach, may_run
 from .stale_nodes import stale_nodes
 from .survey import NodeReport, Survey
+from .verdicts import Verdict, how_to_reach, verdict_on
 from .view import SLOTS
 
 
@@ -38,29 +38,19 @@ def has_lost_most_voters(seen: Survey) -> bool:
     return bool(voters) and 2 * sum(node.failure is None for node in voters) <= len(voters)
 
 
-def heirs_of(seen: Survey, primary: NodeReport) -> list[NodeReport]:
-    """The replicas of a primary that answer, the best successor first. The data of another shard are no copy."""
-    return best_first([node for node in running_replicas(seen, primary) if not node.has_data_of_another_shard])
-
-
-def running_replicas(seen: Survey, primary: NodeReport) -> list[NodeReport]:
-    """The replicas of a primary that answer."""
-    return [node for node in seen.nodes if node.line.primary == primary.line.id and node.failure is None]
-
-
 def host_name(node: NodeReport) -> str:
     """A node's host, or the beginning of its id if no node remembers where it was."""
     return node.host or node.line.id[:8]
 
 
-def lost_nodes(seen: Survey) -> list[NodeReport]:
-    """The members that do not answer this tool. Some of them may run: see ``signs_of_life.py``."""
+def absent_nodes(seen: Survey) -> list[NodeReport]:
+    """The members that do not answer this tool. Some of them may run: see ``verdicts.py``."""
     return [node for node in seen.nodes if node.failure is not None and "handshake" not in node.line.flags]
 
 
 def needs_recovery(seen: Survey) -> bool:
     """Whether a shard that still has a copy waits for nodes that do not answer."""
-    if not (lost := lost_nodes(seen)):
+    if not (lost := absent_nodes(seen)):
         return False
     is_waiting = any(node.quorum and node.line.slots and node.is_unconfirmed for node in seen.nodes)
     return is_waiting or has_lost_most_voters(seen) or any(node.line.slots and heirs_of(seen, node) for node in lost)
@@ -68,7 +58,7 @@ def needs_recovery(seen: Survey) -> bool:
 
 def recovery_command(seen: Survey) -> str:
     """The command that gives up all nodes that do not answer."""
-    lost = lost_nodes(seen)
+    lost = absent_nodes(seen)
     options = [word for host in sorted(set(map(host_name, lost))) for word in ("--give-up", host)]
     has_lost_shard = any(node.line.slots and not heirs_of(seen, node) for node in lost)
     return admin_command("recover", seen.asked, *options, *["--give-up-lost-slots"] * has_lost_shard)
@@ -80,11 +70,11 @@ def for_lost_node(seen: Survey, node: NodeReport) -> Advice:
         return _for_refusal(seen, node)
     if node.failure is None or "handshake" in node.line.flags:
         return _wait(seen, f"The other nodes must reach the bus port {node.line.bus_port} of {node.address}.")
-    if running := [each for each in (node, *lost_nodes(seen)) if may_run(seen, each)]:
+    if running := [each for each in (node, *absent_nodes(seen)) if verdict_on(seen, each) is Verdict.MAY_RUN]:
         step = _for_refusal(seen, running[0]) if running[0].has_disk_fault else Advice(how_to_reach(running[0]))
-        return step.after(f"No node is given up while {running[0].address} shows signs of life:")
+        return step.after(f"No node is given up while {running[0].address} may be running:")
     start = f"Start {node.address} again. If it is lost for good"
-    if node.former_address or not node.address.host:
+    if verdict_on(seen, node) is Verdict.REINSTALLED:
         start = f"A new node has the address of node {node.line.id[:8]}. If the old one's files are lost for good"
     if node.line.slots and not heirs_of(seen, node):
         command = admin_command("fix", seen.asked, "--give-up-lost-slots")

@@ -5,11 +5,11 @@ What such a node says about the cluster is out of date too. So ``check`` gives n
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Final
 
-from ..shell_commands import admin_command, takeover_command
-from .copies import best_first
+from ..shell_commands import admin_command
+from .copies import takeover_by
 from .findings import Advice, Finding
 from .survey import NodeReport, Survey
 
@@ -31,7 +31,7 @@ def stale_nodes(seen: Survey) -> Iterator[tuple[Finding, Advice]]:
         is_alone = node.view == (node.own,) and node.line.slots
         if any(each.has_rolled_back_primary for each in followers):
             text = f"{node.address} has forgotten that it is a primary, because its disk is an older one"
-            yield Finding("rolled-back", text, (str(node.address),)), _for_rolled_back(best_first(followers)[0])
+            yield Finding("rolled-back", text, (str(node.address),)), _for_rolled_back(seen, node, followers)
         elif is_alone and any(each.keys and not each.refuses_full_sync for each in followers):
             text = f"{node.address} knows no other node, although it has replicas with keys"
             yield Finding("lone-primary", text, (str(node.address),)), _FOR_LONE_PRIMARY
@@ -60,11 +60,20 @@ def _for_given_up(seen: Survey) -> Advice:
     )
 
 
-def _for_rolled_back(heir: NodeReport) -> Advice:
+def _for_rolled_back(seen: Survey, primary: NodeReport, replicas: Sequence[NodeReport]) -> Advice:
+    if takeover := takeover_by(replicas):
+        return Advice(
+            "Unless a replica takes over within a few node timeouts, start all nodes that are down, and check again. "
+            "Then continue from the best replica, which loses the writes that it lacks",
+            takeover,
+        )
+    others = (shard[0].address for shard in seen.live_shards() if shard[0] is not primary)
+    moves = (admin_command("replicate", seen.asked, replicas[0].address, other) for other in others)
     return Advice(
-        "Unless a replica takes over within a few node timeouts, start all nodes that are down, and check again. Then "
-        "continue from the best replica, which loses the writes that it lacks",
-        takeover_command(heir.address),
+        "No running replica has a copy of its shard. Start all nodes that are down, and check again. If there are "
+        f"none, {primary.address} has the only copy. The cluster listens to it again once it has no replica, so take "
+        "each one away",
+        next(moves, admin_command("remove-node", seen.asked, replicas[0].address)),
     )
 
 

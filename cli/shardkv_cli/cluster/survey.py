@@ -31,6 +31,7 @@ class SignOfLife(Enum):
     EXPIRED_CERTIFICATE = auto()
     TLS_FAILURE = auto()
     CONNECTION = auto()  #: its port accepts connections, and then closes them or stays silent
+    WRONG_ADDRESS = auto()  #: its address leads to a member that has another one, so the node itself was not tried
 
 
 def _sign_of_life(failure: Failure) -> SignOfLife | None:
@@ -96,7 +97,7 @@ class NodeReport:
     last_write: Position | None = None
     wanted_replicas: int = 0  #: its ``cluster-replicas``
     host_change: str = ""  #: its ``cluster-host-change``
-    former_address: Address | None = None  #: where it was, if a new node answers there now
+    former_address: Address | None = None  #: where it was, if another node has answered there
     voters_record_sets: bool = False  #: quorum durability needs only most voters, and not most nodes
     # Versions before 0.10.0 report none of the following.
     given_up: frozenset[str] = frozenset()  #: the ids that it keeps out of the cluster
@@ -107,6 +108,7 @@ class NodeReport:
     replaced_data: tuple[str, ...] = ()  #: the folders in its ``dir`` with its files from before a full sync
     # For all versions:
     sign_of_life: SignOfLife | None = None  #: if it has a ``failure``
+    is_address_taken: bool = False  #: another node answers at its address now
     not_ready_code: ReasonCode = ReasonCode.NONE
     not_ready_nodes: tuple[str, ...] = ()  #: the ids that its reason is about
     ip: str = ""  #: the IP address at which it has answered, also if ``address`` has a host name
@@ -142,9 +144,9 @@ class NodeReport:
         return "it has reached its maxmemory, and cannot evict keys" if self.is_full else ""
 
     @property
-    def is_silent(self) -> bool:
-        """Whether this tool has got no sign of life from it. Only such a node may be called lost."""
-        return self.failure is not None and self.sign_of_life is None
+    def has_copy(self) -> bool:
+        """Whether this replica's data are a copy of its shard, by its own word."""
+        return not self.has_data_of_another_shard
 
     @property
     def is_live(self) -> bool:
@@ -243,16 +245,20 @@ async def survey(address: Address, access: Access) -> Survey:
         # A node that was never met does not know its own address, and reports peers by the loopback address of the
         # MEET.
         place = Address(ip, address.port) if line.myself else line.address
-        if "noaddr" in line.flags:
-            return NodeReport(line, place, failure=f"(node {line.id[:8]}) has no address: another node has taken it")
-        if not line.joined:
+        if "handshake" in line.flags:
             return NodeReport(line, place, failure="has not joined: " + ",".join(line.flags))
+        if "noaddr" in line.flags:
+            if line.id not in former:
+                return NodeReport(
+                    line, place, failure=f"(node {line.id[:8]}) has no address: another node has taken it"
+                )
+            place = former[line.id]
         try:
             async with connect(place, access) as client:
                 view = await _first_view(client)
-                if any(own.myself and own.id != line.id for own in view):
+                if other := next((own for own in view if own.myself and own.id != line.id), None):
                     former[line.id] = place
-                    return NodeReport(line, place, failure=f"is no longer node {line.id[:8]}: it has a new id")
+                    return _displaced(line, place, other, lines)
                 info = parse_info(await client.text("CLUSTER", "INFO"))
                 text = await client.text("INFO")
                 facts = parse_info(text)
@@ -323,11 +329,20 @@ async def survey(address: Address, access: Access) -> Survey:
         return {report.line.id: report for report in await each(asked, ask) if isinstance(report, NodeReport)}
 
     first = await ask_all(lines)
-    reports = (first | await ask_all(_disagreeing(first))).values()
+    without_address = [line for line in lines if "noaddr" in line.flags and line.id in former]
+    reports = (first | await ask_all([*without_address, *_disagreeing(first)])).values()
     # Drop flags that depend on which node was queried, to keep the output stable.
     bare = [replace(r, line=replace(r.line, flags=tuple(f for f in r.line.flags if f != "myself"))) for r in reports]
     bare = [replace(node, former_address=former.get(node.line.id)) if node.failure else node for node in bare]
     return Survey(address, tuple(replace(node, votes=node.line.id in voters) for node in in_order(bare)))
+
+
+def _displaced(line: NodeLine, place: Address, other: NodeLine, members: Sequence[NodeLine]) -> NodeReport:
+    """The report on a node at whose address another one has answered. ``other`` is that node's line about itself."""
+    if other.host and other.address != place and any(member.id == other.id for member in members):
+        failure = f"leads to the node {other.address}, and not to node {line.id[:8]}"
+        return NodeReport(line, place, failure=failure, sign_of_life=SignOfLife.WRONG_ADDRESS)
+    return NodeReport(line, place, failure=f"is no longer node {line.id[:8]}: it has a new id", is_address_taken=True)
 
 
 def _disagreeing(reports: Mapping[str, NodeReport]) -> list[NodeLine]:

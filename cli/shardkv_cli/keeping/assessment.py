@@ -11,6 +11,7 @@ from ..cluster.findings import Finding
 from ..cluster.migration.plan import slots_of
 from ..cluster.risks import KINDS
 from ..cluster.survey import NodeReport, Survey
+from ..cluster.verdicts import Verdict, has_failed, verdict_on
 from .model import ClusterModel, Member
 
 #: Findings of ``check`` that are no reason to wait: too few replicas or shards is what a keeper is for.
@@ -26,17 +27,12 @@ class Silence:
         self._patience = patience
         self._since: dict[str, float] = {}
 
-    def lost(self, seen: Survey, now: float) -> frozenset[str]:
-        """The ids of nodes that are marked as failed and have been silent for longer than the limit."""
-        silent = {node.line.id for node in seen.nodes if node.is_silent}
-        self._since = {node: self._since.get(node, now) for node in silent}
-        return frozenset(
-            node.line.id
-            for node in seen.nodes
-            if node.line.id in silent
-            and "fail" in node.line.flags
-            and now - self._since[node.line.id] >= self._patience
-        )
+    def failed(self, seen: Survey, now: float) -> frozenset[str]:
+        """The ids of nodes that have failed, and have not answered for longer than the limit."""
+        silent = [node for node in seen.nodes if node.failure is not None]
+        self._since = {node.line.id: self._since.get(node.line.id, now) for node in silent}
+        late = (node for node in silent if now - self._since[node.line.id] >= self._patience)
+        return frozenset(node.line.id for node in late if has_failed(seen, node))
 
 
 def is_inside(place: Address, seen: Survey) -> bool:
@@ -48,20 +44,19 @@ def is_inside(place: Address, seen: Survey) -> bool:
 
 
 def model_of(seen: Survey, lost: Collection[str] = (), strangers: Collection[Address] = ()) -> ClusterModel:
-    """The cluster; ``lost`` are ids of nodes that are gone for good, ``strangers`` those that should belong to it."""
+    """The cluster; ``lost`` are ids of nodes that no step waits for, ``strangers`` those that should belong to it."""
     return ClusterModel(
-        tuple(_member(node, node.line.id in lost) for node in seen.nodes),
+        tuple(_member(seen, node, node.line.id in lost) for node in seen.nodes),
         doubts=tuple(finding.text for finding in reasons_to_wait(seen, lost)),
         strangers=tuple(sorted(strangers)),
         wanted_replicas=seen.wanted_replicas,
     )
 
 
-def _member(node: NodeReport, gone: bool) -> Member:
+def _member(seen: Survey, node: NodeReport, gone: bool) -> Member:
     slots, electable = frozenset(slots_of(node)), "nofailover" not in node.line.flags
-    return Member(
-        node.line.id, node.address, node.line.primary, slots, gone, node.votes, node.zone, electable=electable
-    )
+    member = Member(node.line.id, node.address, node.line.primary, slots, gone, node.votes, node.zone)
+    return replace(member, electable=electable, may_run=verdict_on(seen, node) is Verdict.MAY_RUN)
 
 
 def reasons_to_wait(seen: Survey, lost: Collection[str]) -> Iterator[Finding]:

@@ -16,7 +16,7 @@ from ..client import Closed, NoAnswer, Refused, Unreachable, all_or_first_failur
 from ..cluster import create
 from ..cluster.change_options import find, names_of
 from ..cluster.configuration import options_for_new_nodes
-from ..cluster.copies import why_irreplaceable
+from ..cluster.copies import heirs_of, running_replicas, why_irreplaceable
 from ..cluster.failover import require_electable
 from ..cluster.forecast import Forecast
 from ..cluster.forming import examine_one
@@ -27,8 +27,9 @@ from ..cluster.placement import most_shards
 from ..cluster.plan import Member as NewNode
 from ..cluster.plan import PlanError
 from ..cluster.preflight import require_compatible
-from ..cluster.remedies import for_lost_node, heirs_of, running_replicas
+from ..cluster.remedies import for_lost_node
 from ..cluster.survey import NodeReport, Survey, read_view, survey
+from ..cluster.verdicts import has_failed, why_not_lost
 from ..cluster.voters import knows_voters
 from ..exits import Failure, Resumable, Unchanged
 from ..render import show
@@ -211,7 +212,7 @@ class HostChange:
 
     def _lost(self, seen: Survey) -> set[str]:
         """The ids of the nodes that no step waits for: failed ones, and leaving ones that have been reset."""
-        failed = {node.line.id for node in seen.nodes if node.is_silent and {"fail", "noaddr"} & set(node.line.flags)}
+        failed = {node.line.id for node in seen.nodes if has_failed(seen, node)}
         alone = {node.line.id for node in seen.nodes if node.view is not None and len(node.view) == 1}
         return (failed if self._failed is None else failed & (self._failed | self._leaving)) | (alone & self._leaving)
 
@@ -248,8 +249,8 @@ class HostChange:
         """What the next step has to wait for, if anything. Raises Failure if waiting cannot help."""
         lost = self._lost(seen)
         for node in seen.nodes:
-            if node.sign_of_life and "fail" in node.line.flags:
-                return f"a node that runs is not given up until it is stopped: {node.failure}"
+            if node.line.id in self._leaving and has_failed(seen, node) and (reason := why_not_lost(seen, node)):
+                return reason
             if node.line.slots and node.line.id in lost:
                 if not heirs_of(seen, node):
                     raise Failure(f"no copy of the shard of {node.address} answers. {for_lost_node(seen, node)}")
@@ -364,7 +365,7 @@ class HostChange:
             and (lost := find(seen, step.node.id)).failure
             and not why_irreplaceable(seen, lost)
         ):
-            await give_up_everywhere(seen, [lost.line.id], self._access)
+            await give_up_everywhere(seen, [lost], self._access)
         await carry_out(step, seen, self._access)
         if isinstance(step, MoveSlots) and len(step.slots) == len(step.source.slots):
             follows = partial(all_nodes_see, seen, self._access, step.source.id, step.target.id)

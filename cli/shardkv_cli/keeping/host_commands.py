@@ -14,7 +14,7 @@ from ..address import Address, address_word, address_words
 from ..cluster.change_options import changing_options, confirmed, if_unfinished, print_lines
 from ..cluster.check import examine
 from ..cluster.placement import flaws
-from ..cluster.remedies import lost_nodes
+from ..cluster.remedies import absent_nodes
 from ..exits import Failure, Unchanged, run
 from ..render import errors_as_json, finish, show
 from .assessment import model_of
@@ -112,7 +112,7 @@ def _run(verb: str, change: HostChange, replicas: int | None, *, yes: bool, dry_
                 raise Failure(refusal.after_changes) from None
     warnings = [finding.text for finding in examine(seen)]
     show(*(f"Warning: {text}" for text in warnings), err=True)
-    observed = replace(planned, steps=taken, after=model_of(seen, [node.line.id for node in lost_nodes(seen)]))
+    observed = replace(planned, steps=taken, after=model_of(seen, [node.line.id for node in absent_nodes(seen)]))
     result = "done" if taken else "nothing to do"
     line = f"{result.capitalize()}: the cluster has {_shape(observed)}."
     if any(isinstance(step, Forget) and not step.node.gone for step in taken):

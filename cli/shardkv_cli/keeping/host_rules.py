@@ -257,7 +257,7 @@ def _forget(model: ClusterModel, wants: Goal) -> Step | None:
     is_complete = all(len(copies_of(model, owner)) > wants.replicas for owner in model.owners)
     # Replicas come first, because no node can forget its own primary.
     for node in sorted(model.members, key=lambda node: (node.primary is None, not node.gone, node.address)):
-        if node.gone and not node.slots and (node.leaving or is_complete):
+        if node.gone and not node.slots and (node.leaving or (is_complete and not node.may_run)):
             return Forget(node, "it has failed, and must not start again with its files")
         if node.leaving and not node.slots:
             return Forget(node, "its host leaves")

@@ -15,6 +15,7 @@ from ..client import connect, each
 from ..cluster.forecast import forecast_memory
 from ..cluster.migration.atomic import GROUP
 from ..cluster.survey import Survey, survey
+from ..cluster.verdicts import has_failed
 from ..cluster.view import SLOTS
 from ..exits import Failure
 from .assessment import Silence, is_inside, model_of
@@ -110,7 +111,7 @@ class Keeper:
         seen = await self.look()
         self._removed.difference_update(node.address for node in seen.nodes)
         is_ours = await election.is_ours(seen)
-        lost = self._silence.lost(seen, trio.current_time())
+        lost = self._silence.failed(seen, trio.current_time())
         strangers = await outside(seen, self._expected(), self._access)
         model = model_of(seen, lost, strangers)
         if self._wants is None and not model.doubts:
@@ -166,7 +167,7 @@ class Keeper:
         """The full plan, assuming that the ``coming`` nodes exist, failed nodes stay down and nothing else changes.
         Raises Failure."""
         seen = await self.look()
-        lost = {node.line.id for node in seen.nodes if node.is_silent and "fail" in node.line.flags}
+        lost = {node.line.id for node in seen.nodes if has_failed(seen, node)}
         model = model_of(seen, lost, set(coming) - {node.address for node in seen.nodes})
         if model.is_sound:
             model = replace(model, costs=await self._costs(seen))

@@ -24,6 +24,7 @@ class Member:
 
     ``gone``: it has failed and been silent for longer than the limit. A spare that ``votes`` is a witness, and stays
     one. ``leaving``: its host is being removed. ``electable``: it may be promoted to spread the primaries.
+    ``may_run``: it does not answer but is not lost, so it can be replaced, and must not be forgotten.
     """
 
     id: str
@@ -35,6 +36,7 @@ class Member:
     zone: str = ""
     leaving: bool = False
     electable: bool = True
+    may_run: bool = False
 
     @property
     def host(self) -> str:

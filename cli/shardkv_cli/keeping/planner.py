@@ -106,7 +106,7 @@ def _best(model: ClusterModel, owner: Member, spares: Sequence[Member]) -> Membe
 def _forget(model: ClusterModel, wants: Goal) -> Step | None:
     # While replicas are missing, keep failed nodes in case they return.
     if all(len(model.replicas_of(owner)) >= wants.replicas for owner in model.owners):
-        gone = [member for member in model.members if member.gone]
+        gone = [member for member in model.members if member.gone and not member.may_run]
         if gone:
             return Forget(
                 min(gone, key=lambda member: member.id), "it has been down for too long and has been replaced"
