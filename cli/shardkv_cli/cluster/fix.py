@@ -20,7 +20,7 @@ import click
 from ..access import Access
 from ..address import Address, address_word
 from ..exits import Failure, Unchanged, run
-from ..render import Progress, errors_as_json, finish
+from ..render import Progress, errors_as_json, finish, show
 from . import definitions
 from .change_options import changing_options, confirmed, primaries_of, print_lines
 from .lost_slots import assign, forget_shards, lost_primaries, require_no_other_keys, takers_among
@@ -211,6 +211,7 @@ def fix(
         _require_current_files(seen, (), concerns_all=bool(differences))
         if not todo and not lost and not differences:
             _require_service(seen)
+            show(*(f"Warning: {finding.text}. See check." for finding, _ in stale_nodes(seen)), err=True)
             finish("fix", "nothing to do", as_json, "Nothing to fix.", repairs=[])
             return
         slots = {repair.slot for repair in todo}.union(*map(slots_of, lost))

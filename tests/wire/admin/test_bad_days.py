@@ -10,7 +10,7 @@ import shutil
 import subprocess
 import sys
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import pytest
@@ -122,6 +122,13 @@ def cluster(request, monkeypatch):
         yield cluster
 
 
+def is_given_up(node):
+    """A primary closes its clients' connections at that moment."""
+    with suppress(ConnectionError):
+        return b"phase:given-up" in node.ask("INFO")
+    return False
+
+
 def kill(nodes):
     """End them all at one moment, as far as they can tell."""
     for node in nodes:
@@ -146,7 +153,7 @@ def test_a_host_that_is_down_is_replaced_and_stays_out_if_it_boots_again(cluster
     cluster.assert_recovered()
     assert all("givenUp" in (node.folder / "nodes.conf").read_text() for node in cluster.on(1, 2))
     start(cluster.on(3))
-    wait_for(lambda: all(b"phase:given-up" in node.ask("INFO") for node in cluster.on(3)), 60)
+    wait_for(lambda: all(map(is_given_up, cluster.on(3))), 60)
     kill(cluster.on(3))
     cluster.assert_readable()
 

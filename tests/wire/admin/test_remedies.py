@@ -207,7 +207,7 @@ def test_the_slots_of_a_lost_shard_are_given_up_in_ranges(create, quorum):
 def test_slots_are_not_given_up_before_their_owner_counts_as_failed(create):
     first, _, silent = create(cluster_node_timeout=600_000)
     silent.kill()
-    assert "as failed, so its slots are not given up" in refusal("fix", place(first), "--give-up-lost-slots")
+    assert "as failed (nothing was changed)" in refusal("fix", place(first), "--give-up-lost-slots")
     assert "as failed (nothing was" in refusal("recover", place(first), "--give-up", silent.host, "--wait", 0.1)
 
 

@@ -36,9 +36,9 @@ def test_a_node_is_silent_only_once_its_port_is_closed(cluster_nodes) -> None:
 
     assert report().not_ready_code is ReasonCode.NOT_JOINED
     ask(second, "CONFIG", "SET", "requirepass", "another")
-    assert (report().sign_of_life, report().is_silent) == (SignOfLife.ERROR_REPLY, False)
+    assert report().sign_of_life is SignOfLife.ERROR_REPLY
     second.kill()
-    assert report().is_silent
+    assert (report().sign_of_life, "cannot be reached" in report().failure) == (None, True)
 
 
 def test_check_advises_to_end_the_script_of_a_busy_node(cluster_nodes) -> None:

@@ -101,7 +101,7 @@ def test_a_replica_refuses_older_data_until_the_operator_decides(cluster_nodes, 
         wait_for(lambda node=node: b"shardkv_refuses_full_sync:1" in ask(node, "INFO"), 60)
         assert ask(node, "DBSIZE") == len(KEYS)
     other.kill()
-    assert "refuses a full sync" in refusal("fix", place(replica))
+    assert "refuses a full sync" in run_admin("fix", place(replica)).stderr
     run(printed(replica, "refuses-sync"))
     wait_for(lambda: ask(replica, "DBSIZE") == 0, 60)
     assert len(kept_folders(replica)) == 1
