@@ -130,6 +130,9 @@ class LoneCluster:
     def copy_changed(self) -> None:
         """No other node counts on this copy."""
 
+    def why_give_no_sync(self, *, replaces_data: bool) -> str:
+        return ""
+
     def why_keep_copy(self, source: SlotState | None) -> str:
         return self.machine.why_keep_copy(source)
 

@@ -28,7 +28,7 @@ sends requests on it, and replies return on the same link.
 ``Follow``
     Become a replica of this node (its address: ``machine.view.nodes[primary]``); None: become a primary. Repeated when
     the primary's address changes (reconnect then), and when it has answered there on a new link. While
-    ``machine.primary_found`` is false, the address may belong to another node.
+    ``machine.may_ask_for_sync`` is false, the address may belong to another node.
 ``Fetch``
     Replicate from this node until the next ``Follow``, but accept no full sync from it.
 ``PauseWrites``

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
 from enum import Enum, auto
 from typing import TYPE_CHECKING, TypeAlias
 
@@ -101,10 +101,13 @@ class Progress:
       Where that would do harm, before a full sync and when a primary compares copies, the node reports first.
     - ``keys`` and ``transferring`` allow a step only in the event that reports them.
     - ``copies`` admits a replica only if ``awaited`` shows that replies already wait for it.
+    - ``is_restored``, ``has_last_write`` and ``is_resync_ordered`` decide whether data are erased. The first is fixed
+      once the node has loaded its files, and the node reports the others before it asks about a snapshot.
     - The other fields decide only how soon the machine reacts.
     """
 
     offset: int
+    _: KW_ONLY
     keys: int = 0
     silence: float | None = None
     linked: bool = False
@@ -143,7 +146,7 @@ class Progress:
     def term_in(self, shard: str) -> int:
         """Return the term of the last write, or 0 if it is unknown or the data are those of another shard."""
         state = self.slot_state
-        return state.term if self.has_last_write and state is not None and state.shard == shard else 0
+        return state.term if self.has_last_write and state is not None and state.is_of(shard) else 0
 
 
 @dataclass(frozen=True, slots=True)

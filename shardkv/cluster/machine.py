@@ -74,8 +74,8 @@ from .events import (
     Strayed,
     Tick,
 )
-from .failover.copies import end_copy, why_keep_copy
-from .failover.manual_failover import confirm_pause, time_out
+from .failover.copies import has_data_of_another_shard, may_ask_for_sync, why_give_no_sync, why_keep_copy
+from .failover.manual_failover import confirm_pause, reset_manual_failover, time_out
 from .failover.position import Position
 from .leases.confirmation import why_unconfirmed
 from .leases.write_lease import accepts_requests_until
@@ -93,11 +93,11 @@ from .migration.offers import Offer, Stage
 from .migration.slot_claims import announce
 from .migration.slot_state import SlotState
 from .migration.strays import tend_strays
-from .migration.succession import has_data_of_another_shard, receive_slot_state, tend_succession
+from .migration.succession import receive_slot_state, tend_succession
 from .peers import Liveness
 from .phases import Standing
 from .quorum.durability import is_member, is_standby, receive_stored
-from .quorum.leading import admits, ask_anew, leads
+from .quorum.leading import admits, ask_anew, stop_leading
 from .routine import is_at_rest, is_routine
 from .serving import advance
 from .settings import Settings
@@ -113,6 +113,15 @@ if TYPE_CHECKING:
 
 _UNSTORED = attrgetter("state", "doubted", "overdue", "strays")
 """The parts of a view that can change its routes without changing nodes.conf."""
+
+
+def end_copy(core: Core) -> None:
+    """The node's data have a new copy ID. No vote, request to take over or leadership was meant for them."""
+    core.election.withdraw()
+    core.election.call(0.0)
+    reset_manual_failover(core)
+    core.comparison.forget_victory()
+    stop_leading(core)
 
 
 class ClusterMachine:
@@ -261,23 +270,13 @@ class ClusterMachine:
         caller should then report a new ``Progress`` first, or the replica would count as stale."""
         return header.offset > self._core.data.offset and header.sender == self._core.view.me.primary
 
-    @property
-    def checks_replicas(self) -> bool:
-        """Whether this restarted or newly elected primary is still checking if a replica has more data, or this
-        primary has just asked one to take over. Replicas must not sync from it meanwhile."""
-        core = self._core
-        is_resigning = core.now < core.resignation.withholds_until and core.view.me.is_primary
-        return core.comparison.pending or is_resigning or not leads(core)
+    def why_give_no_sync(self, now: float, *, replaces_data: bool) -> str:
+        """Return the error with which this node refuses a replica now, or an empty string (``copies.py``)."""
+        return why_give_no_sync(self._core, now, replaces_data=replaces_data)
 
     def why_unconfirmed(self, now: float) -> str:
         """Return why no node may give up data on this one's word now, or an empty string (``confirmation.py``)."""
         return why_unconfirmed(self._core, now)
-
-    @property
-    def is_alone(self) -> bool:
-        """Whether this node knows no other node of its shard, or has yet to hear from the first ones. It has compared
-        its data with none of them then, and so gives none a full sync."""
-        return self._core.comparison.is_alone or not self.view.shard_mates
 
     def why_keep_copy(self, source: SlotState | None) -> str:
         """Return why this node must not load a snapshot with this slot state, or an empty string (``copies.py``)."""
@@ -295,16 +294,9 @@ class ClusterMachine:
         return primary is not None and primary.is_rolled_back
 
     @property
-    def primary_found(self) -> bool:
-        """Whether the primary's address is confirmed. If all addresses can change at once, another node may have it
-        now, and syncing from that node would overwrite this replica's data. The primary must also have answered this
-        process once, which it does not if it takes the process for a clone."""
-        core = self._core
-        if core.view.is_given_up or core.view.me.primary in core.view.given_up:
-            return False
-        peer = core.peers.get(core.view.me.primary or "")
-        found = peer is None or (peer.links.outbound is not None and peer.arrivals.answered_on == peer.links.outbound)
-        return found or (peer is not None and peer.arrivals.answered_on is not None and not core.settings.seeds)
+    def may_ask_for_sync(self) -> bool:
+        """Whether this replica may connect to its primary's address (``copies.py``)."""
+        return may_ask_for_sync(self._core)
 
     @property
     def leased_until(self) -> float:
@@ -421,7 +413,7 @@ class ClusterMachine:
             end_copy(core)
         was_readable = (core.position.loading, bool(core.data.offset))
         states = filter(None, (event.slot_state, core.succession.state))
-        is_foreign = core.view.me.is_replica and any(state.shard != core.view.me.shard_id for state in states)
+        is_foreign = core.view.me.is_replica and any(not state.is_of(core.view.me.shard_id) for state in states)
         event = core.record_progress(event, is_from_other_shard=is_foreign)
         if core.view.me.is_replica:
             core.replica_staleness.record_progress(core.now, event)

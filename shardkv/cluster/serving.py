@@ -28,13 +28,13 @@ from .failover.manual_failover import tend_manual
 from .failover.primary_watch import watch
 from .failover.resignation import resign_if_unable, resign_if_unfollowed
 from .failover.tail import end_fetch_if_done
-from .leases.confirmation import GIVEN_UP, NO_LEADERSHIP, NO_LEASE, is_confirmed, why_unconfirmed
+from .leases.confirmation import is_confirmed, obstacle_to_acting
 from .liveness.failure_detection import assess_if_due, is_lost_alone
 from .migration.slot_claims import announce
-from .phases import IS_LOADING, NO_REASON, Phase, Reason, ReasonCode, Standing
+from .phases import NO_REASON, Phase, Reason, ReasonCode, Standing
 from .quorum.durability import is_member, is_standby
-from .quorum.leading import awaits_replicas, has_leadership, lead_shard
-from .quorum.replies import TOO_FEW_REPLICAS, allow_time_to_ask, await_copies
+from .quorum.leading import lead_shard
+from .quorum.replies import allow_time_to_ask, await_copies
 from .topology.leaders import follow_leader
 from .voters.leases import renew_lease
 
@@ -71,11 +71,10 @@ def advance(core: Core) -> None:
 def _standing(core: Core) -> Standing:
     """Return the node's phase, and the reason if it may not answer clients."""
     view = core.view
+    obstacle = obstacle_to_acting(core, core.now, for_clients=True)
+    if obstacle is not None and obstacle.phase is not Phase.FOLLOWING:
+        return obstacle
     down = NO_REASON if view.state == "ok" else _CLUSTER_DOWN
-    if core.data.loading:
-        return Standing(Phase.LOADING, IS_LOADING)
-    if view.is_given_up:
-        return Standing(Phase.GIVEN_UP, GIVEN_UP)
     may_be_cut = not down and any(is_lost_alone(core, view.nodes[node]) for node in core.suspects)
     cut = _cut_from_primary(core) if may_be_cut else NO_REASON
     if view.me.is_replica:
@@ -83,18 +82,8 @@ def _standing(core: Core) -> Standing:
         phase = Phase.CAMPAIGNING if candidacy is not None and candidacy.epoch else Phase.FOLLOWING
         outside = NO_REASON if is_member(core) or is_standby(core) else _OUTSIDE_SET
         return Standing(phase, down or cut or outside)
-    if view.is_replaced(view.me):
-        return Standing(Phase.AWAITING_LEASE, why_unconfirmed(core, core.now))
     if not core.needs_lease:
         return Standing(Phase.IDLE, down or cut if view.assigned else _NOT_JOINED)
-    if core.comparison.pending:
-        return Standing(Phase.COMPARING, core.comparison.reason)
-    if down and not core.health.backed:
-        return Standing(Phase.AWAITING_LEASE, NO_LEASE)
-    if awaits_replicas(core):
-        return Standing(Phase.AWAITING_LEADERSHIP, TOO_FEW_REPLICAS)
-    if core.settings.quorum and not has_leadership(core):
-        return Standing(Phase.AWAITING_LEADERSHIP, NO_LEADERSHIP)
     if core.manual.pausing_for is not None:
         return Standing(Phase.RESIGNING, down or cut)
     return Standing(Phase.SERVING if view.me.slots else Phase.IDLE, down or cut)

@@ -155,6 +155,10 @@ class ClusterPort(Protocol):
     def copy_changed(self) -> None:
         """Tell the machine at once that this node's data have a new copy ID."""
 
+    def why_give_no_sync(self, *, replaces_data: bool) -> str:
+        """The error with which this node refuses a replica now; empty if there is none. ``replaces_data``: the replica
+        is a member of the cluster, and needs a full sync."""
+
     def why_keep_copy(self, source: SlotState | None) -> str:
         """Why this replica must not load a snapshot with this slot state; empty if it may."""
 

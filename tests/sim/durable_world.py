@@ -281,10 +281,8 @@ class DurableWorld(Cluster):
             return
         there = len(store.log)
         if store.linked != primary.name:
-            if (host.name, primary.name) in self.cuts or primary.machine.checks_replicas:
-                return
             is_full_sync = not (store.whole or there) or source.log[:there] != store.log
-            if is_full_sync and (primary.machine.why_unconfirmed(self.now + primary.skew) or primary.machine.is_alone):
+            if (host.name, primary.name) in self.cuts or not primary.gives_sync(self.now, replaces_data=is_full_sync):
                 return
             if is_full_sync:
                 store.linked = primary.name if self._begin_full_sync(host, source.state) else ""
@@ -367,20 +365,34 @@ class DurableWorld(Cluster):
         states = store.quorum_acks.states(linked, self.now)
         serial = store.quorum_acks.order.serial
         size, state = len(store.log), store.state
-        own = state is not None and host.machine is not None and state.shard == host.machine.view.me.shard_id
-        if host.machine is None or not host.machine.checks_replicas:
+        own = state is not None and host.machine is not None and state.is_of(host.machine.view.me.shard_id)
+        if host.machine is None or host.gives_sync(self.now, replaces_data=False):
             store.loaded = None
         position = Position()
         if state is not None and own:
             position = Position(state.epoch, store.loaded or size, live=store.whole, term=state.term)
         replicated = state if self.is_replicated(host.name, store.stated) else None
-        copies, transferring = (store.copy_id, states, serial), self._is_transferring(host)
-        keys = self._count_keys(host)
-        progress = (size, keys, silence, bool(store.linked), False, *copies, transferring, position, replicated)
         syncs = sum(
             other.linked == host.name and not self.is_offered(other) for other in map(self.stores.get, self.up())
         )
-        self._handle(host, Progress(*progress, host.disk_is_full, syncs, store.stated, state, store.is_discarded))
+        progress = Progress(
+            size,
+            keys=self._count_keys(host),
+            silence=silence,
+            linked=bool(store.linked),
+            copy_id=store.copy_id,
+            copies=states,
+            awaited=serial,
+            transferring=self._is_transferring(host),
+            position=position,
+            replicated=replicated,
+            disk_fault=host.disk_is_full,
+            full_syncs=syncs,
+            replicated_offset=store.stated,
+            slot_state=state,
+            is_discarded=store.is_discarded,
+        )
+        self._handle(host, progress)
 
     def is_replicated(self, name: str, offset: int) -> bool:
         """Whether a primary's replicas have acknowledged an offset, as ``SlotStateStream`` decides that."""

@@ -493,9 +493,11 @@ def test_a_primary_gives_no_full_sync_while_it_knows_its_first_replica_only_from
     core.peers[world.id("n1")].arrivals.last = 0.0
     comparison.compare(core)
     assert core.view.shard_mates
-    assert world.machine("n0").is_alone
+    assert "knows no other node" in world.machine("n0").why_give_no_sync(core.now, replaces_data=True)
     world.order("n1", Replicate(me.id, empty=True))
-    world.until(lambda: not world.machine("n0").is_alone, NODE_TIMEOUT, "it has heard the replica")
+    world.until(
+        lambda: world.hosts["n0"].gives_sync(world.now, replaces_data=True), NODE_TIMEOUT, "it has heard the replica"
+    )
 
 
 def test_a_primary_that_has_lost_only_its_list_of_voters_is_heard_as_soon_as_it_has_it_again(seed):

@@ -181,7 +181,7 @@ def test_a_primary_without_slots_does_not_overwrite_a_replica_that_may_have_more
     world.partition(["n0"], ["n3"])
     world.restart("n0")
     world.wait(3 * NODE_TIMEOUT)
-    assert world.machine("n0").checks_replicas
+    assert not world.hosts["n0"].gives_sync(world.now, replaces_data=False)
     world.heal()
     world.until(lambda: world.view("n0").me.primary == world.id("n3"), 10, "the replica takes over")
 

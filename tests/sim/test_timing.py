@@ -88,8 +88,10 @@ def test_a_primary_that_has_asked_for_a_successor_takes_no_replica_for_a_while(s
     world.drops = lambda _, __, message: isinstance(message, StepAside)
     faults.lose_data_port(world, "n0")
     world.until(lambda: requests, 3 * NODE_TIMEOUT, "it steps down", 0.01)
-    assert world.machine("n0").checks_replicas
-    world.until(lambda: not world.machine("n0").checks_replicas, NODE_TIMEOUT, "replicas may sync again")
+    assert not world.hosts["n0"].gives_sync(world.now, replaces_data=False)
+    world.until(
+        lambda: world.hosts["n0"].gives_sync(world.now, replaces_data=False), NODE_TIMEOUT, "replicas may sync again"
+    )
 
 
 def test_a_peer_that_accepts_links_but_is_slow_to_answer_gets_ever_more_time(seed):

@@ -90,14 +90,21 @@ class Host:
     paused_until: float = 0.0
     processor: Processor | None = None
 
-    def replicate(self, primary: Host, now: float) -> None:
-        """One step of replication from a running, reachable primary."""
+    def may_sync(self, primary: Host, now: float, *, replaces_data: bool) -> bool:
+        """Whether this replica asks a running primary for a sync, and gets one. The nodes' own rules decide that."""
         assert self.machine is not None
         assert primary.machine is not None
+        return self.machine.may_ask_for_sync and primary.gives_sync(now, replaces_data=replaces_data)
+
+    def gives_sync(self, now: float, *, replaces_data: bool) -> bool:
+        """Whether this node runs, and would serve a replica that asks it."""
+        machine = self.machine
+        return machine is not None and not machine.why_give_no_sync(now + self.skew, replaces_data=replaces_data)
+
+    def replicate(self, primary: Host, now: float) -> None:
+        """One step of replication from a running, reachable primary."""
         if self.copy_of != primary.name:
-            if primary.machine.checks_replicas or not self.machine.primary_found:
-                return  # it does not serve replicas yet
-            if primary.data[: len(self.data)] != self.data and primary.machine.why_unconfirmed(now + primary.skew):
+            if not self.may_sync(primary, now, replaces_data=primary.data[: len(self.data)] != self.data):
                 return
             self.copy_of, self.byte_at = primary.name, now
             self.data = list(primary.data)
@@ -113,4 +120,4 @@ class Host:
         silence = now - self.byte_at if self.copy_of is not None else None
         keys = len(self.data) + sum(map(len, self.keys.values()))
         state = None if self.machine is None else self.machine.slot_state
-        return Progress(len(self.data), keys, silence, self.copy_of is not None, replicated=state)
+        return Progress(len(self.data), keys=keys, silence=silence, linked=self.copy_of is not None, replicated=state)

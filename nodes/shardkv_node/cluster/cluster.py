@@ -467,7 +467,7 @@ class ClusterNode:
 
     def may_sync(self) -> bool:
         """Whether this replica may sync from its primary's address."""
-        return self.machine.primary_found or bool(self._engine.replication.sibling)
+        return self.machine.may_ask_for_sync or bool(self._engine.replication.sibling)
 
     def _pause_writes(self, seconds: float) -> None:
         """Pause writes for a manual failover and report the final offset."""
@@ -628,7 +628,11 @@ class ClusterNode:
     @property
     def checks_replicas(self) -> bool:
         """See ``ClusterPort``."""
-        return self.machine.checks_replicas
+        return bool(self.why_give_no_sync(replaces_data=False))
+
+    def why_give_no_sync(self, *, replaces_data: bool) -> str:
+        """See ``ClusterPort``."""
+        return self.machine.why_give_no_sync(self._clock(), replaces_data=replaces_data)
 
     @property
     def why_unconfirmed(self) -> str:

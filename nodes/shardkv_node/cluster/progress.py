@@ -15,18 +15,24 @@ def measure_progress(engine: Engine, slot_states: SlotStateStream, *, is_startin
     keys = sum(database.shown for database in engine.keys.databases.opened)
     replication.flush()
     loading = is_starting or not replication.restored
-    copies, serial = replication.downstream.copies(), replication.quorum_acks.order.serial
-    offset, copy_id = replication.history.offset, "" if loading else replication.copy_id
-    transferring = bool(engine.sharding.migrating_keys) or is_pausing
-    silence, linked = replication.silence, replication.linked
-    position, replicated = slot_states.position(loading=loading), slot_states.replicated
-    data = (offset, keys, silence, linked, loading, copy_id, copies, serial, transferring, position, replicated)
-    syncs = sum(bool(replica.follows) and replica.copy is None for replica in replication.primary.replicas.values())
-    has_fault = engine.readiness.disk_fault is not None
-    origin = (
-        replication.is_replacing,
-        replication.is_preloaded,
-        bool(replication.history.written),
-        replication.is_resync_ordered,
+    return Progress(
+        replication.history.offset,
+        keys=keys,
+        silence=replication.silence,
+        linked=replication.linked,
+        loading=loading,
+        copy_id="" if loading else replication.copy_id,
+        copies=replication.downstream.copies(),
+        awaited=replication.quorum_acks.order.serial,
+        transferring=bool(engine.sharding.migrating_keys) or is_pausing,
+        position=slot_states.position(loading=loading),
+        replicated=slot_states.replicated,
+        replicated_offset=slot_states.replicated_offset,  # Reading ``replicated`` has brought it up to date.
+        disk_fault=engine.readiness.disk_fault is not None,
+        full_syncs=sum(bool(each.follows) and each.copy is None for each in replication.primary.replicas.values()),
+        slot_state=engine.sharding.slot_state,
+        is_discarded=replication.is_replacing,
+        is_restored=replication.is_preloaded,
+        has_last_write=bool(replication.history.written),
+        is_resync_ordered=replication.is_resync_ordered,
     )
-    return Progress(*data, has_fault, syncs, slot_states.replicated_offset, engine.sharding.slot_state, *origin)

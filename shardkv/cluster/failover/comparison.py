@@ -165,7 +165,7 @@ def _has_keys(core: Core) -> bool:
     """Whether this node has keys that count in its shard. Its disk may still have those of its former shard. Keys from
     another cluster do count, because the operator has put them there."""
     state, view = core.data.slot_state, core.view
-    is_from_other_shard = state is not None and state.shard != view.me.shard_id and state.primary in view.nodes
+    is_from_other_shard = state is not None and not state.is_of(view.me.shard_id) and state.primary in view.nodes
     return bool(core.data.keys) and not is_from_other_shard
 
 

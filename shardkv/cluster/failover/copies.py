@@ -1,4 +1,6 @@
-"""Decides whether a replica may discard its copy for a full sync, and ends all that rests on a discarded copy.
+"""The rules about a node's copy of its shard: whether it may stand for election, give a full sync, or take one.
+
+The node and the simulators ask only the functions here.
 
 The node that would lose data checks the proof. Each snapshot has the slot state of its source, which names a shard and
 a term. A replica loads it only if that is its own shard, and if its own data are not from a later term. CLUSTER RESYNC
@@ -12,12 +14,55 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from ..leases.confirmation import why_unconfirmed
 from ..migration.slot_state import SlotState
-from ..quorum.leading import stop_leading
-from .manual_failover import reset_manual_failover
+from ..quorum.leading import leads
 
 if TYPE_CHECKING:
     from ..core import Core
+
+
+def has_data_of_another_shard(core: Core) -> bool:
+    """Whether this node is a replica that has changed its shard, and has not had a full sync since."""
+    state = core.data.slot_state
+    return core.view.me.is_replica and state is not None and not state.is_of(core.view.me.shard_id)
+
+
+def why_not_stand(core: Core) -> str:
+    """Return why this replica's data must not become its shard's, or an empty string if they may."""
+    if core.data.is_discarded:
+        return "a full sync has discarded my data, and has not ended."
+    if has_data_of_another_shard(core):
+        return "my data are those of another shard until a full sync has ended."
+    return ""
+
+
+def why_give_no_sync(core: Core, now: float, *, replaces_data: bool) -> str:
+    """Return the error with which this node refuses a replica now, or an empty string. ``replaces_data``: the replica
+    is a member of the cluster, and needs a full sync.
+
+    No replica is served while this primary checks whether one has more data, or has just asked one to take over. A
+    primary that knows no other node of its shard has compared its data with none.
+    """
+    is_resigning = core.now < core.resignation.withholds_until and core.view.me.is_primary
+    if core.comparison.pending or is_resigning or not leads(core):
+        return "LOADING This node is checking whether its replicas have more data"
+    if replaces_data and (reason := why_unconfirmed(core, now)):
+        return f"NOMASTERLINK This node may not replace a replica's data now: {reason}"
+    if replaces_data and (core.comparison.is_alone or not core.view.shard_mates):
+        return "NOMASTERLINK This node knows no other node of its shard yet"
+    return ""
+
+
+def may_ask_for_sync(core: Core) -> bool:
+    """Whether this replica may connect to its primary's address. If all addresses can change at once, another node may
+    have it now, and syncing from that node would overwrite this replica's data. The primary must also have answered
+    this process once, which it does not if it takes the process for a clone."""
+    if core.view.given_up & {core.view.myself, core.view.me.primary}:
+        return False
+    peer = core.peers.get(core.view.me.primary or "")
+    found = peer is None or (peer.links.outbound is not None and peer.arrivals.answered_on == peer.links.outbound)
+    return found or (peer is not None and peer.arrivals.answered_on is not None and not core.settings.seeds)
 
 
 def why_keep_copy(core: Core, source: SlotState | None) -> str:
@@ -31,18 +76,9 @@ def why_keep_copy(core: Core, source: SlotState | None) -> str:
         return ""
     if primary.announced.is_before_0_9:  # Such a version may name no term.
         return ""
-    if source is not None and source.shard != view.me.shard_id:
+    if source is not None and not source.is_of(view.me.shard_id):
         return "the primary's data are those of another shard"
     term = 0 if source is None else source.term
     if term < core.data.term_in(view.me.shard_id):
         return f"the primary's data are from term {term}, and this replica has later ones"
     return ""
-
-
-def end_copy(core: Core) -> None:
-    """The node's data have a new copy ID. No vote, request to take over or leadership was meant for them."""
-    core.election.withdraw()
-    core.election.call(0.0)
-    reset_manual_failover(core)
-    core.comparison.forget_victory()
-    stop_leading(core)

@@ -36,7 +36,7 @@ from ..bus.messages import FORCEACK, AuthAck, AuthRequest, Fail, Header
 from ..effects import Follow
 from ..liveness.gossip import ping_without_gossip
 from ..migration.slot_claims import announce, outranking_owner
-from ..migration.succession import has_data_of_another_shard, inherit_slots, slot_state_of_shard
+from ..migration.succession import inherit_slots, slot_state_of_shard
 from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, may_stand, reason_to_refuse
 from ..retries import next_attempt
@@ -46,6 +46,7 @@ from ..topology.nodes import FAIL, FAILING, MASTER, NOFAILOVER, Leader, Node, No
 from ..voters.acceptors import acceptors
 from ..voters.ballots import ballot_refusal, cast_vote, open_vote
 from ..voters.leases import renew_lease_now
+from .copies import why_not_stand
 from .state import Candidacy
 from .tail import wait_for_tail
 
@@ -116,11 +117,8 @@ def _needs_failover(core: Core, me: Node, primary: Node) -> bool:
         return False
     if not primary.slots and core.has_older_electors(me.shard_id):
         return False
-    if core.data.is_discarded:
-        _complain(core, "a full sync has discarded my data, and has not ended.")
-        return False
-    if has_data_of_another_shard(core):
-        _complain(core, "my data are those of another shard until a full sync has ended.")
+    if reason := why_not_stand(core):
+        _complain(core, reason)
         return False
     if may_stand(core):
         return True

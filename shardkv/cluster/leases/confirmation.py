@@ -1,17 +1,22 @@
-"""Decides whether a primary is *confirmed*, which means that no other node can have replaced it.
+"""Decides whether a node may act for its shard. One ladder of conditions says so, for its clients and for its data.
 
-A primary that has restarted, has lost its lease or has just been elected may be out of date without knowing it. Until
-it is confirmed, it asks for no offer's outcome, deletes no slot's keys, and gives no replica a full sync. It raises its
-config epoch or takes a slot only by an operator's command. Its headers have the flag UNCONFIRMED, so other shards give
-up nothing on its word either.
+A primary that has restarted, has lost its lease or has just been elected may be out of date without knowing it. It is
+*confirmed* once no other node can have replaced it. Until then it asks for no offer's outcome, deletes no slot's keys,
+and gives no replica a full sync. It raises its config epoch or takes a slot only by an operator's command. Its headers
+have the flag UNCONFIRMED, so other shards give up nothing on its word either.
+
+Serving clients needs the same conditions (``serving.py``). Only the last two steps are judged differently for that.
+A primary keeps its clients waiting while it renews its lease, and it serves only once it has an in-sync set.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ..phases import IS_LOADING, JUST_STARTED, NO_REASON, Reason, ReasonCode
+from ..phases import IS_LOADING, JUST_STARTED, NO_REASON, Phase, Reason, ReasonCode, Standing
+from ..quorum.leading import awaits_replicas, has_leadership
 from ..quorum.lease import leads_until
+from ..quorum.replies import TOO_FEW_REPLICAS
 from .write_lease import leased_until
 
 if TYPE_CHECKING:
@@ -21,27 +26,51 @@ GIVEN_UP = Reason("the cluster has given this node up", ReasonCode.GIVEN_UP)
 NO_LEASE = Reason("most voters have not confirmed that it is the primary", ReasonCode.NO_LEASE)
 NO_LEADERSHIP = Reason("no majority of nodes agrees which copies are in sync", ReasonCode.NO_LEADERSHIP)
 _REPLACED = Reason("another node leads its shard", ReasonCode.REPLACED)
+_FOLLOWING = Standing(Phase.FOLLOWING, _REPLACED)
+
+
+def obstacle_to_acting(core: Core, now: float, *, for_clients: bool) -> Standing | None:
+    """Return the first condition that this node fails, with the phase in which it waits for it, or None."""
+    view = core.view
+    if core.data.loading:
+        return Standing(Phase.LOADING, IS_LOADING)
+    if view.is_given_up:
+        return Standing(Phase.GIVEN_UP, GIVEN_UP)
+    if view.me.is_replica:
+        return _FOLLOWING
+    if view.is_replaced(view.me):
+        return Standing(Phase.AWAITING_LEASE, _REPLACED)
+    if not core.needs_lease:
+        return None
+    if core.comparison.pending:
+        return Standing(Phase.COMPARING, core.comparison.reason or JUST_STARTED)
+    if not (_keeps_clients(core) if for_clients else now < leased_until(core)):
+        return Standing(Phase.AWAITING_LEASE, NO_LEASE)
+    reason = _why_no_set(core) if for_clients else _why_no_leadership(core, now)
+    return Standing(Phase.AWAITING_LEADERSHIP, reason) if reason else None
+
+
+def _keeps_clients(core: Core) -> bool:
+    return core.view.state == "ok" or core.health.backed
+
+
+def _why_no_set(core: Core) -> Reason:
+    if awaits_replicas(core):
+        return TOO_FEW_REPLICAS
+    return NO_LEADERSHIP if core.settings.quorum and not has_leadership(core) else NO_REASON
+
+
+def _why_no_leadership(core: Core, now: float) -> Reason:
+    """A new leader needs its replicas for its first in-sync set, so it is confirmed before it has recorded one."""
+    lead = core.leadership
+    is_missing = core.settings.quorum and not (now < leads_until(core) if lead.recorded else lead.term)
+    return NO_LEADERSHIP if is_missing else NO_REASON
 
 
 def why_unconfirmed(core: Core, now: float) -> Reason:
     """Return why this node may not decide for its shard now, or an empty string if it may."""
-    view, lead = core.view, core.leadership
-    if view.is_given_up:
-        return GIVEN_UP
-    if view.me.is_replica or view.is_replaced(view.me):
-        return _REPLACED
-    if core.data.loading:
-        return IS_LOADING
-    if not core.needs_lease:
-        return NO_REASON
-    if core.comparison.pending:
-        return core.comparison.reason or JUST_STARTED
-    if now >= leased_until(core):
-        return NO_LEASE
-    # A new leader needs its replicas for its first in-sync set, so it is confirmed before it has recorded one.
-    if core.settings.quorum and not (now < leads_until(core) if lead.recorded else lead.term):
-        return NO_LEADERSHIP
-    return NO_REASON
+    obstacle = obstacle_to_acting(core, now, for_clients=False)
+    return NO_REASON if obstacle is None else obstacle.reason
 
 
 def is_confirmed(core: Core) -> bool:

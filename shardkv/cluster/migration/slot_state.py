@@ -41,6 +41,10 @@ class SlotState:
     term: int = 0
     strays: int = 0
 
+    def is_of(self, shard: str) -> bool:
+        """Whether the data that end with this state belong to a shard. Nothing else compares ``shard``."""
+        return self.shard == shard
+
     def last_epoch(self, current: int) -> int:
         """Return the greatest epoch that the primary may have, given the current one. Taking slots raises it."""
         return max(current, self.epoch) + bool(self.taking)

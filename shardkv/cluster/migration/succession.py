@@ -129,14 +129,14 @@ def receive_slot_state(core: Core, state: SlotState | None) -> None:
 
 
 def _is_of_shard(core: Core, state: SlotState) -> bool:
-    return state.shard == core.view.me.shard_id
+    return state.is_of(core.view.me.shard_id)
 
 
 def _applies(core: Core, state: SlotState) -> bool:
     """Whether a slot state is of this node's shard. The state of a former primary applies until the next one arrives,
     because this replica may be promoted before that."""
     primary = core.view.my_shard_primary
-    return _is_of_shard(core, state) and primary.is_primary and primary.shard_id == state.shard
+    return _is_of_shard(core, state) and primary.is_primary and state.is_of(primary.shard_id)
 
 
 def _adopt(core: Core, state: SlotState, owner: NodeId) -> None:
@@ -157,12 +157,6 @@ def slot_state_of_shard(core: Core) -> SlotState | None:
     """Return the slot state of this node's data, unless that data is still from another shard."""
     state = core.succession.state
     return state if state is not None and _is_of_shard(core, state) else None
-
-
-def has_data_of_another_shard(core: Core) -> bool:
-    """Whether this node is a replica that has changed its shard, and has not had a full sync since."""
-    state = core.data.slot_state
-    return core.view.me.is_replica and state is not None and not _is_of_shard(core, state)
 
 
 def inherit_slots(core: Core) -> None:

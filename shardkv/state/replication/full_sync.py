@@ -71,8 +71,8 @@ class Synchronizing:
         cluster = self._sharding.cluster
         if replica.follows and (cluster is None or cluster.view.myself != replica.follows):
             raise ReplyError("NOMASTERLINK This is not the replica's primary, but another node at its address")
-        if cluster is not None and cluster.checks_replicas:
-            raise ReplyError("LOADING This node is checking whether its replicas have more data")
+        if cluster is not None and (refusal := cluster.why_give_no_sync(replaces_data=False)):
+            raise ReplyError(refusal)
         if self._is_stale() and not replica.tail_only:
             raise ReplyError("NOMASTERLINK Can't SYNC while not connected with my master")
         if session.out or session.unsent:
@@ -84,10 +84,8 @@ class Synchronizing:
         if replica.tail_only and (missing is None or not self._downstream.history.known):
             raise ReplyError("NOMASTERLINK This node does not have the rest of that stream")
         if missing is None:
-            if cluster is not None and replica.follows and (reason := cluster.why_unconfirmed):
-                raise ReplyError(f"NOMASTERLINK This node may not replace a replica's data now: {reason}")
-            if cluster is not None and replica.follows and cluster.machine.is_alone:
-                raise ReplyError("NOMASTERLINK This node knows no other node of its shard yet")
+            if cluster is not None and replica.follows and (refusal := cluster.why_give_no_sync(replaces_data=True)):
+                raise ReplyError(refusal)
             if replication_id not in (None, "?"):
                 self.refused += 1
                 self._world.log("notice", f"Partial resynchronization not accepted: {replication_id}:{offset}")

@@ -12,6 +12,7 @@ from random import Random
 from shardkv.cluster.bus.messages import needs_current_offset
 from shardkv.cluster.effects import CountKeys, Fetch, Follow
 from shardkv.cluster.events import Received
+from shardkv.cluster.leases.confirmation import why_unconfirmed
 from shardkv.cluster.leases.write_lease import leased_until
 from shardkv.cluster.orders import AddSlots, Replicate, SetConfigEpoch
 from shardkv.cluster.topology.nodes import SLOTS, bitmap_of, slots_of
@@ -227,7 +228,7 @@ class LivingWorld(MigratingWorld):
             host.machine
             and primary
             and primary.machine
-            and not primary.machine.why_unconfirmed(self.now + primary.skew)
+            and not why_unconfirmed(primary.machine._core, self.now + primary.skew)
         ):
             self.no_stream_until[name] = self.now + seconds
             self._snapshots[name] = host.machine, self.stores[primary.name].state

@@ -26,7 +26,8 @@ OPTIONS = {
 KEYS = [f"{{k}}{number}" for number in range(200)]
 #: The rules that come before a replica's own check of a snapshot.
 SOURCE_CHECKS = (
-    "machine.ClusterMachine.is_alone = False",
+    "rule = machine.why_give_no_sync",
+    "machine.why_give_no_sync = lambda *a, **k: '' if 'knows no other node' in (why := rule(*a, **k)) else why",
     "message_handling.check_own_records = message_handling.check_for_rollback = lambda *_: None",
 )
 REPLICA_CHECK = "machine.why_keep_copy = lambda *_: ''"

@@ -57,7 +57,7 @@ class SlotStateStream:
         if loading or self._engine.readiness.loading:
             return Position(loading=True)
         written = replication.written()
-        if not written or (state is not None and state.shard != self._machine.view.me.shard_id):
+        if not written or (state is not None and not state.is_of(self._machine.view.me.shard_id)):
             return Position()
         epoch, term = (0, 0) if state is None else (state.epoch, state.term)
         return Position(epoch, written, live=replication.silence is not None, term=term)
