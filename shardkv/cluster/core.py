@@ -4,14 +4,17 @@ The rules are in other modules, which ``machine.py`` lists. Such a module keeps 
 is in a file ``state.py``. Only that module assigns the record's fields. Other modules read the record, and call its
 methods to ask for a change. ``tests/repository/test_cluster_state.py`` checks that.
 
-The same holds for the parts of each ``Peer``, and for the view, which is immutable and which only ``set_view``
+The records that end with a role, a copy or the node's ID are grouped in ``lifetimes.py``. ``set_view`` sees each change
+of role and ID, and ``record_progress`` each new copy, so these two replace the groups.
+
+One module also writes each part of a ``Peer``, and the view, which is immutable and which only ``set_view``
 replaces. All modules add to ``out``, the effects that the current event has had so far.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from heapq import heappush
 from math import ceil
@@ -19,7 +22,6 @@ from typing import TYPE_CHECKING
 from zlib import crc32
 
 from .bus.messages import (
-    COUNTER_NAMES,
     DISCOVERED,
     UNCONFIRMED,
     UNSETTLED,
@@ -31,25 +33,24 @@ from .bus.messages import (
     PublishBatch,
     PublishShard,
 )
-from .clients.replica_lag import ReplicaLag
 from .effects import Connect, Disconnect, Effect, Follow, Level, Log, Send
 from .events import Progress
 from .failover.position import Position
-from .failover.replica_staleness import ReplicaStaleness
-from .failover.state import Comparison, Election, ManualFailover, Resignation, Tail, Watch
+from .failover.state import Comparison, Election, ManualFailover, Resignation, Votes, Watch
 from .leases.promises import Promises
+from .lifetimes import AsCopy, AsId, AsPrimary, AsReplica
 from .migration.slot_state import SlotState
 from .migration.state import Doubts, Fence, Losses, Strays, Succession
 from .peers import Failure, Peer, Pings
 from .phases import IS_LOADING, Phase, Standing
-from .quorum.state import Backing, Leadership, Recording, Replies, Selection, Standbys
-from .state import GossipRate, Health, Pacing, Partners, Search, Watching
+from .quorum.state import Recording, Replies
+from .state import BusState, GossipRate, Health, Search
 from .timing import RECHECK, RECONNECTING, SLOW_ANSWER
 from .topology.nodes import FAIL, HANDSHAKE, MYSELF, PFAIL, Node, NodeId, pack_bitmap
 from .topology.summary import Summary
 from .topology.view import ClusterView
 from .voters.records import VOTERS
-from .voters.state import Change, Leases
+from .voters.state import Leases
 
 if TYPE_CHECKING:
     from random import Random
@@ -58,6 +59,16 @@ if TYPE_CHECKING:
 
 _OPEN_SLOTS_TOLD = 256
 """The most migrating or importing slots that a header lists. Manual resharding does not open more at once."""
+
+
+@dataclass(slots=True)
+class _LastHeader:
+    """The header that a node has built last, and what it was built from."""
+
+    header: Header | None = None
+    key: tuple[object, ...] = ()
+    slots: int = 0
+    packed_slots: bytes = pack_bitmap(0)
 
 
 class Core:
@@ -84,28 +95,22 @@ class Core:
         self.has_certain_claims = False
         """Whether it also had its in-sync set, if it needs one. Its headers say so."""
         self.health = Health(now, newborn=view.newborn)
-        self.primary_watch = Watch(now)
-        self.replica_staleness = ReplicaStaleness()
-        self.replica_lag = ReplicaLag()
-        self.election = Election(closed_epoch=view.last_vote_epoch)
-        self.tail = Tail()
+        has_replicas = view.me.is_primary and bool(view.assigned and view.shard_mates)
+        self.as_replica = AsReplica(Watch(now))
+        self.as_primary = AsPrimary(Leases(was_needed=view.me.owns_slots or has_replicas))
+        self.as_copy = AsCopy()
+        self.as_id = AsId(Votes(closed_epoch=view.last_vote_epoch))
+        # These records outlive a role: a failover spans two, and what this node has promised others stays valid.
+        self.election = Election()
         self.manual = ManualFailover()
         self.resignation = Resignation()
-        has_replicas = view.me.is_primary and bool(view.assigned and view.shard_mates)
         must_compare = has_replicas and not view.newborn
         self.comparison = Comparison(now, pending=must_compare, electable_since=now, is_alone=not view.shard_mates)
         self.promises = Promises(view, now, view.longest_lease_ms / 1000 or settings.node_timeout)
-        self.leases = Leases(was_needed=view.me.owns_slots or has_replicas)
-        self.partners = Partners()
-        self.change: Change | None = None
         self.voters_change_until = now
         """Until this time another node may be in the middle of a change of voters."""
-        self.leadership = Leadership()
-        self.backing = Backing()
         self.replies = Replies()
         self.recording = Recording(view.in_sync)
-        self.selection = Selection()
-        self.standbys = Standbys()
         # Slots that move
         self.succession = Succession()
         self.fence = Fence()
@@ -116,18 +121,7 @@ class Core:
         self.losses = Losses()
         # Peers and links
         self.peers: dict[NodeId, Peer] = {}
-        self.ids: list[NodeId] = []
-        self.suspects: dict[NodeId, None] = {}
-        self._deck: list[NodeId] = []
-        self.links: dict[int, NodeId] = {}
-        self.inbound: dict[int, NodeId] = {}
-        self.forgotten: dict[NodeId, float] = {}
-        self.agenda: list[tuple[float, int, NodeId]] = []
-        self.watching = Watching()
-        self.pacing = Pacing()
-        self.summary = Summary(view)
-        self.gossip_rate = GossipRate(now)
-        self.next_random_ping = now
+        self.bus = BusState(Summary(view), GossipRate(now), Search(now), next_random_ping=now)
         self.adopt_due = now
         """When this replica next looks for a primary without replicas."""
         self.news_due = float("inf")
@@ -136,21 +130,7 @@ class Core:
         """When this node last found that it had stood still."""
         self.lateness = 0.0
         """By how many seconds this node's timers have recently been late (``stalls.py``)."""
-        self.refused_at = float("-inf")
-        """When this node last logged that another node cannot join."""
-        self.clone_logged_at = float("-inf")
-        """When this node last logged that two processes have one node ID."""
-        self.address_confirmed = False
-        self.search = Search(now)
-        self.sent: dict[type, int] = dict.fromkeys(COUNTER_NAMES, 0)
-        self.received: dict[type, int] = dict.fromkeys(COUNTER_NAMES, 0)
-        self.dropped_messages = 0
-        """How many published messages were not sent to a peer (``publishing.py``)."""
-        self._links_made = 0
-        self._entries_made = 0
-        self._header: Header | None = None
-        self._header_of: tuple[object, ...] = ()
-        self._packed: tuple[int, bytes] = (0, pack_bitmap(0))
+        self._last_header = _LastHeader()
         for node in view.nodes.values():
             if node.id != view.myself:
                 self._add_peers(node)
@@ -160,9 +140,26 @@ class Core:
         assert not (view.me.is_replica and view.me.slots), "a replica owns slots"
         if not is_reset:
             view.check_follows(self.view)
-        if view.me.shard_id != self.view.me.shard_id:
+        before, self.view = self.view.me, view
+        if view.me is before:
+            return
+        if view.me.shard_id != before.shard_id:
             self.left_shard_at = self.now
-        self.view = view
+        if view.myself != before.id:
+            self.as_id = AsId()
+        if (view.me.primary, view.me.is_replica) != (before.primary, before.is_replica):
+            self._begin_role(has_stepped_down=before.is_primary)
+
+    def _begin_role(self, *, has_stepped_down: bool) -> None:
+        """Drop all that belongs to the node's former role, or was meant for its former primary."""
+        # The next check of the primary stays when it is, because it is timed by the pings.
+        self.as_replica = AsReplica(self.as_replica.watch)
+        self.election.start_over()
+        if self.manual.pausing_for is None:  # A primary that hands over stays paused until its successor has won.
+            self.manual.forget(self.election)
+        if has_stepped_down:
+            # The leadership ends itself, because the acceptors must be told of that (``leading.py``).
+            self.as_primary = AsPrimary(leadership=self.as_primary.leadership)
 
     @property
     def relies_on_voters(self) -> bool:
@@ -176,7 +173,9 @@ class Core:
         view, me = self.view, self.view.me
         if me.slots or me.is_replica:
             return bool(me.slots)
-        is_replaceable = (view.shard_mates and view.assigned) or (self.leases.was_needed and self.succession.taking)
+        is_replaceable = (view.shard_mates and view.assigned) or (
+            self.as_primary.leases.was_needed and self.succession.taking
+        )
         return bool(is_replaceable) and not self.has_older_electors(me.shard_id)
 
     def has_older_electors(self, shard: str) -> bool:
@@ -209,7 +208,7 @@ class Core:
     def _add_peers(self, node: Node) -> None:
         # pong_received starts at now, so the time before a node was known does not count as silence.
         peer = self.peers[node.id] = Peer(node.id, self.now, Pings(pong_received=self.now), Failure(failed_at=self.now))
-        self.ids.append(node.id)
+        self.bus.ids.append(node.id)
         if node.flags & PFAIL:
             self.add_suspect(node.id)
         self.schedule_check(peer, self.now)
@@ -222,41 +221,41 @@ class Core:
                 if link is not None:
                     self.cut(link)
             self.drop_suspect(node)
-        self.ids = list(self.peers)
-        self._deck.clear()
+        self.bus.ids = list(self.peers)
+        self.bus.deck.clear()
         for peer in self.peers.values():
             peer.failure.drop_reports_of(gone)
         self.set_view(self.view.without(gone))
 
     def add_suspect(self, node: NodeId) -> None:
         """A node has got the flag PFAIL, so gossip must mention it."""
-        self.suspects[node] = None
+        self.bus.suspects[node] = None
 
     def drop_suspect(self, node: NodeId) -> None:
         """A node no longer has the flag PFAIL."""
-        self.suspects.pop(node, None)
+        self.bus.suspects.pop(node, None)
 
     def recognise(self, temporary_id: NodeId, node: Node) -> Peer:
         """Replace a handshake node's temporary id with its real one."""
         peer = self.peers.pop(temporary_id)
         peer.id = node.id
         self.peers[node.id] = peer
-        self.ids = list(self.peers)
-        self._deck.clear()
+        self.bus.ids = list(self.peers)
+        self.bus.deck.clear()
         if peer.links.outbound is not None:
-            self.links[peer.links.outbound] = node.id
+            self.bus.links[peer.links.outbound] = node.id
         self.set_view(self.view.rename(temporary_id, node))
         self.schedule_check(peer, self.now)
         return peer
 
     def deal(self, count: int) -> list[NodeId]:
         """The next ``count`` nodes of a shuffled list. Cheaper than sampling, and every node is picked in turn."""
-        if len(self._deck) < count:
+        if len(self.bus.deck) < count:
             random = self.rng.random
             # Sorting by random keys shuffles at a third of the cost of Random.shuffle.
-            self._deck = sorted(self.ids, key=lambda _: random())
-        dealt = self._deck[-count:] if count else []
-        del self._deck[len(self._deck) - count :]
+            self.bus.deck = sorted(self.bus.ids, key=lambda _: random())
+        dealt = self.bus.deck[-count:] if count else []
+        del self.bus.deck[len(self.bus.deck) - count :]
         return dealt
 
     def handshake_at(self, ip: str, bus_port: int) -> NodeId | None:
@@ -275,8 +274,8 @@ class Core:
     def schedule_check(self, peer: Peer, when: float) -> None:
         """Schedule a check of the peer by ``links.tend`` at this time."""
         peer.links.check_at = when
-        self._entries_made += 1
-        heappush(self.agenda, (when, self._entries_made, peer.id))
+        self.bus.entries_made += 1
+        heappush(self.bus.agenda, (when, self.bus.entries_made, peer.id))
 
     def watch_peer(self, peer: Peer) -> None:
         """Ping a peer regularly for a while, whether or not this node always does."""
@@ -289,20 +288,20 @@ class Core:
         there = self.view.nodes[peer.id].location
         peer.links.outbound = self.dial_at(there.ip, there.bus_port, peer.id)
         peer.links.is_up, peer.links.is_accepted, peer.links.dialled_at = False, False, self.now
-        self.links[peer.links.outbound] = peer.id
+        self.bus.links[peer.links.outbound] = peer.id
 
     def dial_at(self, ip: str, bus_port: int, node: NodeId = "") -> int:
         """Request a link to an address and return the link's number."""
-        self._links_made += 1
-        self.out.append(Connect(self._links_made, node, ip, bus_port))
-        return self._links_made
+        self.bus.links_made += 1
+        self.out.append(Connect(self.bus.links_made, node, ip, bus_port))
+        return self.bus.links_made
 
     def adopt(self, peer: Peer, link: int) -> None:
         """Assign an established outbound link to the peer that answered on it."""
         if peer.links.outbound is not None:
             self.cut(peer.links.outbound)
         peer.links.outbound, peer.links.is_up, peer.links.dialled_at = link, True, self.now
-        self.links[link] = peer.id
+        self.bus.links[link] = peer.id
 
     def cut(self, link: int) -> None:
         """Close a link. An outbound link is reconnected at the peer's next check."""
@@ -312,7 +311,7 @@ class Core:
     def add_inbound(self, peer: Peer, link: int) -> None:
         """Record the link on which a peer sends its requests."""
         peer.links.inbound = link
-        self.inbound[link] = peer.id
+        self.bus.inbound[link] = peer.id
         if peer.links.is_up:
             return
         if peer.links.outbound is not None and self.now >= peer.links.dialled_at + SLOW_ANSWER + self.lateness:
@@ -324,11 +323,11 @@ class Core:
     def lose(self, link: int) -> None:
         """Record that a link has closed."""
         if link < 0:
-            speaker = self.peers.get(self.inbound.pop(link, ""))
+            speaker = self.peers.get(self.bus.inbound.pop(link, ""))
             if speaker is not None and speaker.links.inbound == link:
                 speaker.links.inbound = None
             return
-        peer = self.peers.get(self.links.pop(link, ""))
+        peer = self.peers.get(self.bus.links.pop(link, ""))
         if peer is None or peer.links.outbound != link:
             return
         was_up = peer.links.is_up
@@ -342,9 +341,9 @@ class Core:
 
     def send(self, link: int, message: Message) -> None:
         """Queue a message on a link and count it."""
-        self.sent[type(message)] += 1
+        self.bus.sent[type(message)] += 1
         if type(message) is PublishBatch:
-            self.sent[PublishShard if message.sharded else Publish] += len(message.messages)
+            self.bus.sent[PublishShard if message.sharded else Publish] += len(message.messages)
         self.out.append(Send(link, message))
 
     def send_to(self, node: NodeId, message: Message) -> None:
@@ -382,13 +381,15 @@ class Core:
         """Record and return the state of this node's data. Those of another shard have no offset in this one."""
         if is_from_other_shard:
             data = replace(data, offset=0, silence=None, position=Position(loading=data.loading))
+        if self.data.copy_id not in ("", data.copy_id):
+            self.as_copy = AsCopy()
         self.data = data
         self.position = data.position or Position(0, data.offset, data.loading, data.silence is not None)
         return data
 
     def follow(self, primary: NodeId | None) -> None:
         """Become a replica of a node, or a primary without slots."""
-        peer = self.peers.get(primary or "")
+        peer, former = self.peers.get(primary or ""), self.view.me.primary
         current_at = peer.arrivals.last if peer is not None and self._has_data_of(peer) else None
         if primary is None:
             self.set_view(self.view.promote(self.view.myself))
@@ -396,17 +397,11 @@ class Core:
             if self.view.nodes[primary].shard_id != self.view.me.shard_id:
                 self.record_progress(self.data, is_from_other_shard=True)
             self.set_view(self.view.follow(self.view.myself, primary))
-        self.strays.forget_primary()
+        if primary == former:  # The operator may have repeated CLUSTER REPLICATE to start over.
+            self._begin_role(has_stepped_down=False)
         self.promises.take_back_all(self.view.myself)
-        self.election.call(0.0)
-        self.election.withdraw()
-        self.standbys.forget()
-        if self.manual.pausing_for is None:
-            self.manual.forget(self.election)  # it was meant for the former primary
-        self.replica_staleness.forget()
         if current_at is not None:
-            self.replica_staleness.keep_copy(self.data.copy_id, current_at)
-        self.replica_lag.forget()
+            self.as_replica.staleness.keep_copy(self.data.copy_id, current_at)
         self.out.append(Follow(primary))
         # Gossip does not carry a replica's primary, so in a large cluster the change would spread slowly.
         self.broadcast(Pong(self.header))
@@ -414,13 +409,13 @@ class Core:
     def repeat_follow(self, node: NodeId) -> None:
         """Repeat ``Follow`` if the node is this replica's primary. A fetch from another replica is not interrupted,
         because it ends with a ``Follow`` anyway."""
-        if node == self.view.me.primary and not self.tail.sibling:
+        if node == self.view.me.primary and not self.as_replica.tail.sibling:
             self.out.append(Follow(node))
 
     def _has_data_of(self, peer: Peer) -> bool:
         """Whether this node has a complete copy of a peer's shard, with the offset that the peer announced last."""
         me, data = self.view.me, self.data
-        is_complete = bool(data.copy_id and data.offset) and (me.is_primary or self.replica_staleness.whole)
+        is_complete = bool(data.copy_id and data.offset) and (me.is_primary or self.as_replica.staleness.whole)
         return is_complete and self.view.nodes[peer.id].shard_id == me.shard_id and peer.announced.offset == data.offset
 
     @property
@@ -447,18 +442,19 @@ class Core:
             self.fence.offset,
             self.position,
             self.settings,
-            summary := self.summary.of(view),
+            summary := self.bus.summary.of(view),
         )
-        if self._header is None or key != self._header_of:
-            if self._packed[0] != speaks_for.slots:
-                self._packed = (speaks_for.slots, pack_bitmap(speaks_for.slots))
-            self._header_of = key
+        last = self._last_header
+        if last.header is None or key != last.key:
+            if last.slots != speaks_for.slots:
+                last.slots, last.packed_slots = speaks_for.slots, pack_bitmap(speaks_for.slots)
+            last.key = key
             strays = view.offered_slots | view.strays & ~me.slots if me.is_primary else 0
-            self._header = Header(
+            last.header = Header(
                 sender=me.id,
                 current_epoch=view.current_epoch,
                 config_epoch=speaks_for.config_epoch,
-                slots=self._packed[1],
+                slots=last.packed_slots,
                 primary=me.primary,
                 offset=self.data.offset,
                 ip=self.settings.announce_ip,
@@ -492,7 +488,7 @@ class Core:
                 fence=self.fence.offset,
                 given_up=_checksum(view.given_up),
             )
-        return self._header
+        return last.header
 
 
 @lru_cache(maxsize=4)

@@ -117,10 +117,8 @@ _UNSTORED = attrgetter("state", "doubted", "overdue", "strays")
 
 def end_copy(core: Core) -> None:
     """The node's data have a new copy ID. No vote, request to take over or leadership was meant for them."""
-    core.election.withdraw()
-    core.election.call(0.0)
+    core.election.start_over()
     reset_manual_failover(core)
-    core.comparison.forget_victory()
     stop_leading(core)
 
 
@@ -162,12 +160,19 @@ class ClusterMachine:
 
     def _next_deadline(self) -> float:
         core = self._core
-        due = min(deadline(core), core.health.due, core.news_due, core.search.due, core.leadership.due, core.leases.due)
-        if core.change is not None:
-            due = min(due, core.change.due)
+        due = min(
+            deadline(core),
+            core.health.due,
+            core.news_due,
+            core.bus.search.due,
+            core.as_primary.leadership.due,
+            core.as_primary.leases.due,
+        )
+        if core.as_id.change is not None:
+            due = min(due, core.as_id.change.due)
         due = min(due, core.doubts.due, core.comparison.due, core.replies.due, core.election.due)
         if core.view.me.is_replica:
-            due = min(due, core.primary_watch.due, lag_deadline(core))
+            due = min(due, core.as_replica.watch.due, lag_deadline(core))
         return due if core.manual.until is None else min(due, core.manual.until)
 
     @property
@@ -191,7 +196,7 @@ class ClusterMachine:
         this primary's final offset, or this primary for its replicas in a handover of slots, or this candidate for the
         last writes."""
         core = self._core
-        return bool(self.awaits_replicated_state or core.tail.sibling) or (
+        return bool(self.awaits_replicated_state or core.as_replica.tail.sibling) or (
             core.manual.until is not None and not core.manual.paused
         )
 
@@ -235,12 +240,12 @@ class ClusterMachine:
     @property
     def is_admitting(self) -> bool:
         """Whether ``Progress`` is needed promptly, because this primary waits for a replica in order to admit it."""
-        return bool(self._core.leadership.joining)
+        return bool(self._core.as_primary.leadership.joining)
 
     @property
     def copies_in_sync(self) -> int:
         """The size of the in-sync set that a majority has recorded for this leader; 0 if there is none."""
-        return len(self._core.leadership.recorded or ())
+        return len(self._core.as_primary.leadership.recorded or ())
 
     @property
     def steady(self) -> bool:
@@ -252,9 +257,9 @@ class ClusterMachine:
         if not self.is_at_rest:
             return False
         if core.view.me.is_replica:
-            return not (core.primary_watch.alerted or core.losses.successor) and is_member(core) and not self._lags()
+            return not (core.as_replica.watch.alerted or core.losses.successor) and is_member(core) and not self._lags()
         return not core.losses.successor and not any(
-            state.late or state.copy not in (core.leadership.recorded or ()) for state in core.data.copies
+            state.late or state.copy not in (core.as_primary.leadership.recorded or ()) for state in core.data.copies
         )
 
     @property
@@ -313,7 +318,7 @@ class ClusterMachine:
     def leftover_strays(self) -> int:
         """The inherited stray slots that the primary no longer lists. The caller reports those that are empty with
         ``Emptied``."""
-        return self._core.strays.inherited & ~self._core.strays.named
+        return self._core.strays.inherited & ~self._core.as_replica.primarys_strays
 
     def handle(self, event: Event, now: float) -> list[Effect]:
         """Process an event that happened at ``now`` and return its effects, in order."""
@@ -333,16 +338,16 @@ class ClusterMachine:
             search(core)
             switch_acceptors(core)
         elif isinstance(event, LinkAccepted):
-            if event.link in core.links:
-                core.peers[core.links[event.link]].links.mark_accepted()
+            if event.link in core.bus.links:
+                core.peers[core.bus.links[event.link]].links.mark_accepted()
         elif isinstance(event, LinkUp):
-            if event.link not in core.links:
+            if event.link not in core.bus.links:
                 greet(core, event.link)
-            elif admit_link(core, peer := core.peers[core.links[event.link]], event):
+            elif admit_link(core, peer := core.peers[core.bus.links[event.link]], event):
                 link_up(core, peer)
         elif isinstance(event, LinkLost):
-            if event.link in core.links:
-                forget_proof(core.peers[core.links[event.link]])
+            if event.link in core.bus.links:
+                forget_proof(core.peers[core.bus.links[event.link]])
             link_lost(core, event.link)
             lose(core, event.link)
         elif isinstance(event, Dropped):
@@ -375,7 +380,7 @@ class ClusterMachine:
             effects, core.out = core.out, []
             return effects
         self.advances, self._advanced_at = self.advances + 1, core.now
-        if core.change is not None:
+        if core.as_id.change is not None:
             change_voters(core)
         if core.view.me.is_replica:
             ask_offset(core)
@@ -405,7 +410,7 @@ class ClusterMachine:
             for peer in core.peers.values():
                 core.schedule_check(peer, core.now)
         core.health.assess_at(core.now)
-        core.search.check_at(core.now)
+        core.bus.search.check_at(core.now)
 
     def _progress(self, event: Progress) -> None:
         core = self._core
@@ -416,8 +421,8 @@ class ClusterMachine:
         is_foreign = core.view.me.is_replica and any(not state.is_of(core.view.me.shard_id) for state in states)
         event = core.record_progress(event, is_from_other_shard=is_foreign)
         if core.view.me.is_replica:
-            core.replica_staleness.record_progress(core.now, event)
-            core.replica_lag.reached(event.offset, linked=event.linked)
+            core.as_replica.staleness.record_progress(core.now, event)
+            core.as_replica.lag.reached(event.offset, linked=event.linked)
             if (core.position.loading, bool(event.offset)) != was_readable:
                 core.broadcast(Pong(core.header))  # all nodes tell clients which replicas they can read from
         elif (
@@ -537,17 +542,17 @@ class ClusterMachine:
 
     def speaker(self, link: int) -> NodeId | None:
         """The node at the other end of a link, for CLUSTER LINKS; None while unknown."""
-        return self._core.links.get(link) or self._core.inbound.get(link)
+        return self._core.bus.links.get(link) or self._core.bus.inbound.get(link)
 
     def messages_sent(self) -> dict[str, int]:
         """How many messages of each kind were sent, by the names of CLUSTER INFO."""
-        return {name: self._core.sent[kind] for kind, name in COUNTER_NAMES.items()}
+        return {name: self._core.bus.sent[kind] for kind, name in COUNTER_NAMES.items()}
 
     @property
     def dropped_messages(self) -> int:
         """How often a published message was not sent to a node."""
-        return self._core.dropped_messages
+        return self._core.bus.dropped_messages
 
     def messages_received(self) -> dict[str, int]:
         """How many messages of each kind came in."""
-        return {name: self._core.received[kind] for kind, name in COUNTER_NAMES.items()}
+        return {name: self._core.bus.received[kind] for kind, name in COUNTER_NAMES.items()}

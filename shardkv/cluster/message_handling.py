@@ -88,7 +88,7 @@ def handle_message(core: Core, event: Received) -> None:
     """Process one message."""
     link, message = event.link, event.message
     header = message.header
-    if link > 0 and link not in core.links and not found(core, event):
+    if link > 0 and link not in core.bus.links and not found(core, event):
         return  # the link was closed meanwhile, or leads to a node that is not missing
     peer = core.peers.get(header.sender)
     known = peer is not None or header.sender == core.view.myself
@@ -97,9 +97,9 @@ def handle_message(core: Core, event: Received) -> None:
         core.log("warning", f"Invalid bus message from {event.peer_ip}, closing the link")
         core.cut(link)
         return
-    core.received[type(message)] += 1
+    core.bus.received[type(message)] += 1
     if type(message) is PublishBatch:
-        core.received[PublishShard if message.sharded else Publish] += len(message.messages)
+        core.bus.received[PublishShard if message.sharded else Publish] += len(message.messages)
     if isinstance(message, Duplicate):
         receive_duplicate(core, message)
         return
@@ -181,7 +181,9 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
         peer.arrivals.last_on_outbound = core.now
         needs_pong = core.view.nodes[peer.id].flags & FAILING or core.now < peer.links.watched_until
         # Only pings and pongs spread news, so another answer replaces them only if neither side has any.
-        has_news = not says_the_same(header, peer.arrivals.known_header) or header.summary != core.summary.of(core.view)
+        has_news = not says_the_same(header, peer.arrivals.known_header) or header.summary != core.bus.summary.of(
+            core.view
+        )
         if core.relies_on_voters and not (needs_pong or has_news):
             peer.pings.postpone(core.now)
     _record_announced(core, peer, header)
@@ -190,8 +192,8 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
     learn_chain(peer, header.hint)
     if peer.id == core.view.me.primary:
         if not header.ok and silence < core.settings.node_timeout:
-            core.replica_staleness.discount(core.now, silence)
-        core.replica_staleness.record_primary_offset(core.now, header.offset, core.data.offset)
+            core.as_replica.staleness.discount(core.now, silence)
+        core.as_replica.staleness.record_primary_offset(core.now, header.offset, core.data.offset)
         receive_paused(core, header)
         if header.mflags & RESIGNING:
             receive_resignation(core, peer)
@@ -230,7 +232,7 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
     if not isinstance(message, Pong):
         # Besides MEET, a known node's first ping counts: this host's address may have changed while it was down.
         friend = header.sender in core.peers
-        if isinstance(message, Meet) or not core.view.me.ip or (friend and not core.address_confirmed):
+        if isinstance(message, Meet) or not core.view.me.ip or (friend and not core.bus.address_confirmed):
             learn_own_address(core, event.local_ip)
         if isinstance(message, Meet) and not known:
             _greet(core, event, header)
@@ -360,7 +362,7 @@ def _greet(core: Core, event: Received, header: Header) -> None:
 def _identify(core: Core, event: Received, header: Header) -> bool:
     """Check that the expected node answered on an outbound link. Returns whether to process the message further."""
     link = event.link
-    about = core.links[link]
+    about = core.bus.links[link]
     node = core.view.nodes[about]
     if node.flags & HANDSHAKE:
         peer = core.peers.get(header.sender)
@@ -383,7 +385,7 @@ def _identify(core: Core, event: Received, header: Header) -> bool:
         receive_wrong_answer(core, core.peers[about], link, header.sender)
     elif node.last_location is not None:
         relocate(core, core.peers[about], *node.last_location)
-    return link in core.links
+    return link in core.bus.links
 
 
 # Role ---------------------------------------------------------------------------------------------------------------

@@ -79,10 +79,10 @@ def is_routine(core: Core, event: Event, reported: Progress) -> bool:
 def _replication_goes_on(core: Core, event: Progress, reported: Progress) -> bool:
     """Whether this replica still follows the same leader, or all replicas of this primary keep pace as members."""
     if core.view.me.is_replica:
-        return event.linked and core.leadership.followed_term == core.position.term
+        return event.linked and core.as_copy.followed_term == core.position.term
     if not event.copies or len(event.copies) != len(reported.copies):
         return False
-    members, prompt = core.leadership.recorded or (), core.settings.node_timeout * RENEWAL
+    members, prompt = core.as_primary.leadership.recorded or (), core.settings.node_timeout * RENEWAL
     return event.copies == reported.copies or all(
         state.copy in members and not state.behind and state.late < prompt for state in event.copies + reported.copies
     )
@@ -103,9 +103,9 @@ def is_at_rest(core: Core) -> bool:
         or core.manual.until is not None
         or core.election.candidacy is not None
         or (view.me.is_primary and not core.was_confirmed)
-        or core.change is not None
+        or core.as_id.change is not None
         or core.succession.taking
         or core.fence.secured is not core.fence.state
         or core.fence.offered
-        or core.tail.sibling
+        or core.as_replica.tail.sibling
     )

@@ -75,7 +75,7 @@ def _standing(core: Core) -> Standing:
     if obstacle is not None and obstacle.phase is not Phase.FOLLOWING:
         return obstacle
     down = NO_REASON if view.state == "ok" else _CLUSTER_DOWN
-    may_be_cut = not down and any(is_lost_alone(core, view.nodes[node]) for node in core.suspects)
+    may_be_cut = not down and any(is_lost_alone(core, view.nodes[node]) for node in core.bus.suspects)
     cut = _cut_from_primary(core) if may_be_cut else NO_REASON
     if view.me.is_replica:
         candidacy = core.election.candidacy
@@ -93,7 +93,9 @@ def _note_confirmation(core: Core) -> None:
     """Until a new leader has recorded a set, a copy of the old set may replace it that lacks its last slot state. So
     its claims become certain only then. For slots that it has taken, that is urgent news."""
     before, core.was_confirmed = core.has_certain_claims, is_confirmed(core)
-    core.has_certain_claims = core.was_confirmed and not (core.leadership.term and core.leadership.recorded is None)
+    core.has_certain_claims = core.was_confirmed and not (
+        core.as_primary.leadership.term and core.as_primary.leadership.recorded is None
+    )
     if core.has_certain_claims and not before and core.view.taken:
         announce(core)
 
@@ -114,11 +116,11 @@ def _enter(core: Core, standing: Standing) -> None:
     before, core.standing = core.standing, standing
     if standing.phase is before.phase:
         return
-    lead = core.leadership
+    lead = core.as_primary.leadership
     if not core.needs_lease:
         core.promises.take_back_all(core.view.myself)
     # No other node compares, leads or holds leases.
-    assert core.needs_lease or not (core.comparison.pending or lead.term or core.leases.held)
+    assert core.needs_lease or not (core.comparison.pending or lead.term or core.as_primary.leases.held)
     # With quorum durability, the copy that serves is in the set that a majority has recorded.
     if standing.phase is Phase.SERVING and core.settings.quorum:
         assert any(copy.node == core.view.myself for copy in lead.recorded or ())

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from .bus.messages import COUNTER_NAMES
 from .topology.nodes import NodeId
+from .topology.summary import Summary
 from .topology.view import ClusterView
 
 
@@ -96,3 +98,38 @@ class Partners:
 
     ids: dict[NodeId, None] = field(default_factory=dict)
     chosen_from: ClusterView | None = None
+
+
+@dataclass(slots=True)
+class BusState:
+    """This node's links, its schedule for them, and its counters. None of it depends on the node's role."""
+
+    summary: Summary
+    gossip_rate: GossipRate
+    search: Search
+    next_random_ping: float
+    ids: list[NodeId] = field(default_factory=list)
+    """The IDs of the peers, from which random ones are drawn."""
+    deck: list[NodeId] = field(default_factory=list)
+    """Those of them that gossip has yet to mention in this round."""
+    suspects: dict[NodeId, None] = field(default_factory=dict)
+    forgotten: dict[NodeId, float] = field(default_factory=dict)
+    """Until when each forgotten node is banned."""
+    links: dict[int, NodeId] = field(default_factory=dict)
+    """The peer of each outbound link."""
+    inbound: dict[int, NodeId] = field(default_factory=dict)
+    links_made: int = 0
+    agenda: list[tuple[float, int, NodeId]] = field(default_factory=list)
+    """A heap of the times at which peers are checked."""
+    entries_made: int = 0
+    watching: Watching = field(default_factory=Watching)
+    pacing: Pacing = field(default_factory=Pacing)
+    address_confirmed: bool = False
+    refused_at: float = float("-inf")
+    """When this node last logged that another node cannot join."""
+    clone_logged_at: float = float("-inf")
+    """When this node last logged that two processes have one node ID."""
+    sent: dict[type, int] = field(default_factory=lambda: dict.fromkeys(COUNTER_NAMES, 0))
+    received: dict[type, int] = field(default_factory=lambda: dict.fromkeys(COUNTER_NAMES, 0))
+    dropped_messages: int = 0
+    """How many published messages were not sent to a peer (``publishing.py``)."""

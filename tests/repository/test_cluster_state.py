@@ -10,11 +10,13 @@ from tests.repository.sources import modules
 
 #: All modules add effects, and a test of its own checks the parts of a peer.
 SHARED = {"peers", "out"}
+#: These fields hold several records each.
+GROUPS = {"as_replica", "as_primary", "as_copy", "as_id", "bus"}
 CHANGING_METHODS = {"add", "append", "clear", "discard", "extend", "pop", "popitem", "remove", "setdefault", "update"}
 
 
 def _path_of(node, aliases):
-    """The names in an expression such as ``core.leases.held[voter]``, with a local name replaced by its meaning."""
+    """The names in an expression such as ``core.health.due``, with a local name replaced by its meaning."""
     names = []
     while isinstance(node, ast.Attribute | ast.Subscript):
         names = [node.attr, *names] if isinstance(node, ast.Attribute) else names
@@ -46,8 +48,9 @@ def _written_paths(function, is_core):
 
 
 def written_records(function, is_core=False):
-    """The fields of ``Core`` that a function writes."""
-    return [path[1] for path in _written_paths(function, is_core) if len(path) > 1 and path[0] == "core"]
+    """The records of ``Core`` that a function writes, and the groups that it replaces."""
+    paths = (path for path in _written_paths(function, is_core) if len(path) > 1 and path[0] == "core")
+    return [".".join(path[1 : 3 if path[1] in GROUPS else 2]) for path in paths]
 
 
 def written_peer_parts(function, is_core=False):
@@ -70,9 +73,14 @@ def _writers(written_by):
 
 def test_each_record_has_one_module_that_writes_it():
     writers = _writers(written_records)
-    assert {"election", "leases", "health"} <= writers.keys()
+    assert {"election", "as_primary.leases", "health"} <= writers.keys()
     assert {record: paths for record, paths in writers.items() if len(paths) > 1 and record not in SHARED} == {}
     assert [function for _, function in writers["view"]] == ["set_view"]
+
+
+def test_only_the_core_replaces_a_group_of_records():
+    writers = _writers(written_records)
+    assert {path.name for group in GROUPS for path in writers[group]} == {"core.py"}
 
 
 def test_each_part_of_a_peer_has_one_module_that_writes_it():
@@ -82,5 +90,5 @@ def test_each_part_of_a_peer_has_one_module_that_writes_it():
 
 
 def test_a_write_through_a_local_name_is_seen():
-    source = "def f(core):\n  lead, now = core.leadership, core.now\n  lead.acks[1] = now\n  core.leases.held.clear()"
-    assert set(written_records(ast.parse(source))) == {"leadership", "leases"}
+    source = "def f(core):\n  lead, now = core.as_primary.leadership, 1\n  lead.acks[1] = now\n  core.doubts.a.clear()"
+    assert set(written_records(ast.parse(source))) == {"as_primary.leadership", "doubts"}

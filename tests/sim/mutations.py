@@ -44,8 +44,8 @@ def change_the_set_alone(patch: pytest.MonkeyPatch) -> None:
 
     def hasty(core: Core) -> None:
         maintain_set(core)
-        core.leadership.recorded = core.view.in_sync[core.view.me.shard_id].copies
-        core.leadership.asked = {}
+        core.as_primary.leadership.recorded = core.view.in_sync[core.view.me.shard_id].copies
+        core.as_primary.leadership.asked = {}
 
     patch.setattr(leading, "_maintain_set", hasty)
 

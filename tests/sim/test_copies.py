@@ -358,10 +358,10 @@ def test_a_new_copy_id_ends_the_term_and_the_won_comparison_of_the_old_copy(seed
     world = World(seed)
     world.acknowledge_a_write()
     core = world.machine("n0")._core
-    core.comparison.won = core.view.in_sync[core.view.me.shard_id].since
-    assert core.leadership.term
+    core.as_copy.won = core.view.in_sync[core.view.me.shard_id].since
+    assert core.as_primary.leadership.term
     world.machine("n0").handle(replace(core.data, copy_id="f" * 40), core.now)
-    assert (core.leadership.term, core.comparison.won) == (0, None)
+    assert (core.as_primary.leadership.term, core.as_copy.won) == (0, None)
 
 
 @pytest.mark.parametrize("quorum", [True, False])

@@ -314,8 +314,8 @@ def claim_for_a_second(patch):
     request = leading._request_leadership
 
     def impatient(core):
-        if core.now >= core.leadership.since + 1:
-            core.leadership.since, core.leadership.claim = core.now, 0
+        if core.now >= core.as_primary.leadership.since + 1:
+            core.as_primary.leadership.since, core.as_primary.leadership.claim = core.now, 0
         request(core)
 
     patch.setattr(leading, "_request_leadership", impatient)

@@ -256,7 +256,7 @@ def keep_takeover(patch):
 
 def record_alone(patch):
     majority = changes._has_majority
-    patch.setattr(changes, "_has_majority", lambda core, acks: core.change.elected or majority(core, acks))
+    patch.setattr(changes, "_has_majority", lambda core, acks: core.as_id.change.elected or majority(core, acks))
     patch.setattr(changes, "_pass_on_records", lambda core, change: True)
 
 

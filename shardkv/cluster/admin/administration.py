@@ -94,7 +94,7 @@ def _meet(core: Core, order: MeetNode) -> Reply:
 
 def _forget(core: Core, order: ForgetNode) -> Reply:
     node = order.node
-    if node not in core.view.nodes and core.forgotten.get(node, 0.0) > core.now:
+    if node not in core.view.nodes and core.bus.forgotten.get(node, 0.0) > core.now:
         return OK  # already forgotten through gossip
     known(core, node, f"ERR Unknown node {node}")
     if node == core.view.myself:
@@ -136,7 +136,6 @@ def _reset(core: Core, order: ResetNode) -> Reply:
     abandon_change(core)
     if order.hard:
         core.set_view(core.view.amend(me.id, config_epoch=0).but(current_epoch=0, last_vote_epoch=0), is_reset=True)
-        core.election.forget_votes()
     core.set_view(core.view.but(leaders={}, open_votes={}).with_first_leaders())
     if order.hard or before.is_given_up:
         take_new_id(core)

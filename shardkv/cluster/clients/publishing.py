@@ -69,7 +69,7 @@ def drop_waiting(core: Core, peer: Peer) -> None:
 
 def count_dropped(core: Core, count: int) -> None:
     """Count messages that a peer will not get."""
-    core.dropped_messages += count
+    core.bus.dropped_messages += count
 
 
 def _take_waiting(peer: Peer) -> list[SendPublishBatch]:

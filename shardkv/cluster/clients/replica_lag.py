@@ -13,10 +13,6 @@ class ReplicaLag:
     __slots__ = ("ask_at", "fresh", "marks")
 
     def __init__(self) -> None:
-        self.forget()
-
-    def forget(self) -> None:
-        """Reset after a change of primary or replication stream."""
         self.fresh = 0.0  #: the copy has every write made before this time
         self.ask_at = 0.0
         self.marks: deque[tuple[float, int]] = deque()  #: (time, the primary's offset then), not yet reached

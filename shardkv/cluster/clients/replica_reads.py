@@ -22,7 +22,7 @@ _NEVER = float("inf")
 
 def ask_offset(core: Core) -> None:
     """Request the primary's offset if that is due."""
-    lag, limit = core.replica_lag, core.settings.replica_max_lag
+    lag, limit = core.as_replica.lag, core.settings.replica_max_lag
     if not limit or core.now < lag.ask_at:
         return
     lag.ask_again_at(core.now + max(limit * RENEWAL, SHORTEST_PAUSE))
@@ -33,7 +33,7 @@ def ask_offset(core: Core) -> None:
 
 def lag_deadline(core: Core) -> float:
     """When the next request is due."""
-    return core.replica_lag.ask_at if core.settings.replica_max_lag else _NEVER
+    return core.as_replica.lag.ask_at if core.settings.replica_max_lag else _NEVER
 
 
 def receive_offset_request(core: Core, request: OffsetRequest, link: int) -> None:
@@ -44,8 +44,8 @@ def receive_offset_request(core: Core, request: OffsetRequest, link: int) -> Non
 
 def receive_offset_reply(core: Core, peer: Peer, reply: OffsetReply) -> None:
     """Record the offset that the primary reported."""
-    lag = core.replica_lag
-    if peer.id == core.view.me.primary and core.replica_staleness.linked and lag.fresh < reply.sent <= core.now:
+    lag = core.as_replica.lag
+    if peer.id == core.view.me.primary and core.as_replica.staleness.linked and lag.fresh < reply.sent <= core.now:
         lag.record_primary_offset(reply.sent, reply.header.offset)
         lag.reached(core.data.offset)
 
@@ -53,4 +53,4 @@ def receive_offset_reply(core: Core, peer: Peer, reply: OffsetReply) -> None:
 def readable_until(core: Core) -> float:
     """Until when this replica may serve reads."""
     limit = core.settings.replica_max_lag
-    return core.replica_lag.fresh + limit if limit else _NEVER
+    return core.as_replica.lag.fresh + limit if limit else _NEVER

@@ -46,6 +46,7 @@ def compare(core: Core) -> None:
         return
     if not core.comparison.pending and (has_forgotten_replicas or _is_unproven(core)):
         core.comparison = Comparison(core.now, pending=True, electable_since=core.now)
+        core.as_copy.won = None
     if core.comparison.pending:
         _compare_as_primary(core)
 
@@ -64,8 +65,8 @@ def _finds_forgotten_replicas(core: Core) -> bool:
 
 def _is_unproven(core: Core) -> bool:
     """Whether the shard has an in-sync set, and nothing shows yet that this copy has all of its writes."""
-    noted, lead = guarding_set(core), core.leadership
-    return noted is not None and not (lead.term or lead.forced or is_member(core) or core.comparison.won == noted.since)
+    noted, lead = guarding_set(core), core.as_primary.leadership
+    return noted is not None and not (lead.term or lead.forced or is_member(core) or core.as_copy.won == noted.since)
 
 
 def _compare_as_primary(core: Core) -> None:
@@ -93,7 +94,8 @@ def _compare_as_primary(core: Core) -> None:
 
 def _end(core: Core) -> None:
     noted = guarding_set(core) if core.needs_lease else None
-    core.comparison = Comparison(core.now, won=None if noted is None else noted.since)
+    core.comparison = Comparison(core.now)
+    core.as_copy.won = None if noted is None else noted.since
     core.health.assess_at(core.now)
 
 

@@ -90,7 +90,8 @@ def campaign(core: Core) -> None:
 def stand_again(core: Core) -> None:
     """Ask for votes as the primary, for as long as an open vote is later than its own election."""
     election, view = core.election, core.view
-    challenge, election.due = max(election.challenged_in, open_vote(core, view.me.shard_id)), float("inf")
+    election.due = float("inf")
+    challenge = max(core.as_id.votes.challenged_in, open_vote(core, view.me.shard_id))
     is_yielding = core.comparison.pending or core.manual.pausing_for is not None or view.is_replaced(view.me)
     if challenge <= view.elected_in(view.me.shard_id) or is_yielding or core.has_older_electors(view.me.shard_id):
         election.candidacy = None
@@ -106,8 +107,8 @@ def stand_again(core: Core) -> None:
 
 def receive_open_vote(core: Core, epoch: int) -> None:
     """A voter refuses to back this primary, because it has voted in this epoch."""
-    if core.view.me.is_primary and core.election.challenged_in < epoch <= core.view.current_epoch:
-        core.election.challenged_in = epoch
+    if core.view.me.is_primary and core.as_id.votes.challenged_in < epoch <= core.view.current_epoch:
+        core.as_id.votes.challenged_in = epoch
         stand_again(core)
 
 
@@ -135,12 +136,12 @@ def _complain(core: Core, reason: str) -> None:
 def _is_fresh(core: Core, primary: Node) -> bool:
     """Whether this replica's data is recent enough for a failover."""
     peer = core.peers[primary.id]
-    stale = core.replica_staleness.staleness(max(peer.arrivals.last_on_outbound, peer.pings.seen_alive))
+    stale = core.as_replica.staleness.staleness(max(peer.arrivals.last_on_outbound, peer.pings.seen_alive))
     limit = core.settings.staleness_limit
-    if core.replica_staleness.whole and stale <= limit:
+    if core.as_replica.staleness.whole and stale <= limit:
         return True
     what = f"is not a complete copy of my primary {primary.id}"
-    if core.replica_staleness.whole:
+    if core.as_replica.staleness.whole:
         what = (
             f"lacks the last {stale:.1f} s of my primary {primary.id}, more than the {limit:.1f} s "
             "that cluster-replica-validity-factor allows"
@@ -282,7 +283,7 @@ def _count(core: Core, candidacy: Candidacy) -> None:
     core.log("notice", f"Failover election won: I'm the new master, epoch {candidacy.epoch}.")
     if core.view.voter_list.ids:
         # The promotion grants a lease only while the primary is known to be paused, and no other replica can win.
-        core.leases.grant(min(core.manual.paused_until, sorted(candidacy.votes.values())[-core.view.quorum]))
+        core.as_primary.leases.grant(min(core.manual.paused_until, sorted(candidacy.votes.values())[-core.view.quorum]))
     become_primary(core, candidacy.epoch)
 
 
@@ -291,8 +292,6 @@ def become_primary(core: Core, epoch: int) -> None:
     me = core.view.me
     assert me.is_replica
     core.set_view(core.view.promote(me.id).amend(me.id, config_epoch=epoch).led_by(me.shard_id, Leader(epoch, me.id)))
-    core.election.candidacy = None
-    core.manual.forget(core.election)
     core.out.append(Follow(None))
     inherit_slots(core)
     announce(core)
@@ -309,7 +308,7 @@ def receive_vote_request(core: Core, candidate: Peer, request: AuthRequest, link
         core.log("warning", f"Failover auth denied to {named} for epoch {request.epoch}: {refusal}")
         _break_tie(core, candidate.id, request.header, request.epoch)
         return
-    if (request.epoch, candidate.id) not in core.election.last_votes.values():
+    if (request.epoch, candidate.id) not in core.as_id.votes.last_votes.values():
         core.log("notice", f"Failover auth granted to {named} for epoch {request.epoch}")
     _vote(core, request)
     core.send(link, AuthAck(core.header, request.sent, request.epoch, request.seconds))
@@ -396,8 +395,8 @@ def _has_more_data(core: Core, primary: NodeId, header: Header) -> str:
 
 def _voted_for_another(core: Core, primary: NodeId, candidate: NodeId) -> bool:
     if primary == core.view.myself:  # It votes only in manual failovers, and has no record of itself as a peer.
-        election, shard = core.election, core.view.me.shard_id
-        return core.now < election.running_until.get(shard, 0.0) and election.last_votes[shard][1] != candidate
+        votes, shard = core.as_id.votes, core.view.me.shard_id
+        return core.now < votes.running_until.get(shard, 0.0) and votes.last_votes[shard][1] != candidate
     peer = core.peers.get(primary)
     if peer is None or peer.vote.candidate in ("", candidate, core.view.myself):
         return False

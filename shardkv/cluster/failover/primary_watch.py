@@ -37,35 +37,35 @@ def _relies_on_voters(core: Core) -> bool:
 def primary_answered(core: Core, primary: Peer) -> None:
     """Record that the primary has answered, so nothing needs to be checked until the next ping."""
     if not _relies_on_voters(core):
-        core.primary_watch.due = primary.pings.last_sent + core.settings.watch_interval - _pong_timeout(core)
+        core.as_replica.watch.due = primary.pings.last_sent + core.settings.watch_interval - _pong_timeout(core)
 
 
 def watch(core: Core) -> None:
     """On a replica, check the primary if that is due."""
-    if core.now < core.primary_watch.due:
+    if core.now < core.as_replica.watch.due:
         return
     interval, relies_on_voters = core.settings.watch_interval, _relies_on_voters(core)
-    core.primary_watch.due = next_renewal(core) if relies_on_voters else core.now + interval
+    core.as_replica.watch.due = next_renewal(core) if relies_on_voters else core.now + interval
     view = core.view
     primary = view.nodes.get(view.me.primary or "")
     if primary is None or primary.flags & FAIL:
-        core.primary_watch.alerted = False
-        core.primary_watch.due = core.now + interval if view.me.is_replica else float("inf")
+        core.as_replica.watch.alerted = False
+        core.as_replica.watch.due = core.now + interval if view.me.is_replica else float("inf")
         return
     peer = core.peers[primary.id]
     asked = peer.pings.unanswered_since
     late_at = (max(asked, peer.arrivals.last) if asked else core.now) + _pong_timeout(core)
     if core.now < late_at:
-        core.primary_watch.alerted = False
+        core.as_replica.watch.alerted = False
         if relies_on_voters:
             return
         if peer.links.is_up and not peer.pings.unanswered_since:
             ping_without_gossip(core, peer)
         if peer.pings.unanswered_since:
-            core.primary_watch.due = late_at
+            core.as_replica.watch.due = late_at
         return
-    if not core.primary_watch.alerted:
-        core.primary_watch.alerted = True
+    if not core.as_replica.watch.alerted:
+        core.as_replica.watch.alerted = True
         _alert(core, primary.id)
 
 

@@ -29,10 +29,6 @@ class ReplicaStaleness:
     __slots__ = ("_kept_copy", "_marks", "covered", "linked", "whole")
 
     def __init__(self) -> None:
-        self.forget()
-
-    def forget(self) -> None:
-        """Reset after a change of primary."""
         self.covered = _NEVER  #: the copy has every write made before this time
         self.whole = False  #: a complete copy exists
         self.linked = False

@@ -79,14 +79,14 @@ def resign_if_unfollowed(core: Core) -> None:
         return
     if (
         noted is None
-        or not core.leadership.term
+        or not core.as_primary.leadership.term
         or core.data.full_syncs
         or core.now < resignation.asked_at + QUICK_ANSWER
     ):
         return
     if core.now < core.health.silent_until:
         return  # This node has been cut off, and its replicas may be about to reconnect.
-    patience = UNFOLLOWED * timeout * 2 ** min(len(resignation.unfollowed_terms - {core.leadership.term}), 6)
+    patience = UNFOLLOWED * timeout * 2 ** min(len(resignation.unfollowed_terms - {core.as_primary.leadership.term}), 6)
     if core.now < core.replies.lacking_since + patience + core.lateness:
         return
     replicas = [core.peers[node.id] for node in core.view.shard_mates if not node.failing]
@@ -97,10 +97,10 @@ def resign_if_unfollowed(core: Core) -> None:
     if not (heard and electable) or _may_be_reconnecting(core, heard):
         return
     successor = min(electable, key=lambda peer: (peer not in heard, -peer.announced.offset, peer.id))
-    if core.leadership.term not in resignation.unfollowed_terms:
+    if core.as_primary.leadership.term not in resignation.unfollowed_terms:
         core.log("warning", f"No replica can follow this primary. Failing over to {successor.id}.")
         resignation.withholds_until = core.now + timeout * SILENCE
-    resignation.unfollowed_terms.add(core.leadership.term)
+    resignation.unfollowed_terms.add(core.as_primary.leadership.term)
     resignation.asked_at = core.now
     ask_member_to_take_over(core, successor, heard)
 
@@ -160,7 +160,7 @@ def _is_still_needed(core: Core) -> bool:
 def receive_leave(core: Core, replica: Peer) -> None:
     """A replica has announced that it stops, so prefer an in-sync set without it."""
     if core.view.nodes[replica.id].primary == core.view.myself:
-        core.selection.note_leaving(replica.id, core.now + 2 * SLOW_ANSWER)
+        core.as_primary.selection.note_leaving(replica.id, core.now + 2 * SLOW_ANSWER)
 
 
 def receive_resignation(core: Core, primary: Peer) -> None:
@@ -168,6 +168,6 @@ def receive_resignation(core: Core, primary: Peer) -> None:
     view = core.view
     willing = not view.me.flags & NOFAILOVER and core.manual.until is None and not core.data.disk_fault
     reachable = primary.links.outbound is not None and not view.nodes[primary.id].flags & FAIL
-    if willing and reachable and core.replica_staleness.linked and (is_member(core) or is_standby(core)):
+    if willing and reachable and core.as_replica.staleness.linked and (is_member(core) or is_standby(core)):
         core.log("notice", f"Primary {primary.id} is stopping or cannot write: taking over.")
         fail_over(core, Failover())

@@ -38,10 +38,33 @@ class Candidacy:
 
 @dataclass(slots=True)
 class Election:
-    """This node as a candidate and as a voter. Its rules are in ``election.py``."""
+    """This node as a candidate. Its rules are in ``election.py``."""
 
     candidacy: Candidacy | None = None
     due: float = inf
+    complained_at: float = -inf
+    called_until: float = 0.0
+    """Until this time the replica may stand for election although it has restarted. That is allowed when all members of
+    the in-sync set have restarted, and this one has the most data."""
+
+    def withdraw(self) -> None:
+        """Give up the candidacy, if there is one. A vote that arrives later does not count."""
+        self.candidacy = None
+
+    def start_over(self) -> None:
+        """Give up the candidacy and the permission to stand, which were meant for another primary or other data."""
+        self.candidacy = None
+        self.called_until = 0.0
+
+    def call(self, until: float) -> None:
+        """Let this replica stand until that time, although its copy is not in the in-sync set."""
+        self.called_until = until
+
+
+@dataclass(slots=True)
+class Votes:
+    """The votes that this node has cast, and heard of. Its rules are in ``election.py`` and ``voters/ballots.py``."""
+
     closed_epoch: int = 0
     """This node gives no further vote in this epoch or an earlier one. It has voted in it for a change of voters, or
     before its restart."""
@@ -53,18 +76,6 @@ class Election:
     """The offset of the candidate that got this node's last vote, by shard."""
     challenged_in: int = 0
     """The greatest epoch in which another node has an open vote in this primary's shard."""
-    complained_at: float = -inf
-    called_until: float = 0.0
-    """Until this time the replica may stand for election although it has restarted. That is allowed when all members of
-    the in-sync set have restarted, and this one has the most data."""
-
-    def withdraw(self) -> None:
-        """Give up the candidacy, if there is one. A vote that arrives later does not count."""
-        self.candidacy = None
-
-    def call(self, until: float) -> None:
-        """Let this replica stand until that time, although its copy is not in the in-sync set."""
-        self.called_until = until
 
     def record_vote(self, shard: str, epoch: int, candidate: NodeId, running_until: float, offset: int = 0) -> None:
         """This node has voted."""
@@ -72,10 +83,6 @@ class Election:
         self.last_votes[shard] = (epoch, candidate)
         if not shard:
             self.closed_epoch = epoch
-
-    def forget_votes(self) -> None:
-        """This node has got a new ID, and its epochs begin again."""
-        self.closed_epoch, self.challenged_in, self.last_votes, self.running_until = 0, 0, {}, {}
 
 
 @dataclass(slots=True)
@@ -167,17 +174,11 @@ class Comparison:
     """The version of the in-sync set whose members this node asks."""
     copy_ids: dict[NodeId, str] = field(default_factory=dict)
     """The copy ID that each other node has reported in answer to a question sent since ``asked_since``."""
-    won: tuple[int, str, int] | None = None
-    """The version of the in-sync set among whose members this node has turned out to have the most data."""
     ask_at: float = 0.0
     insist_at: float = 0.0
     due: float = inf
     is_alone: bool = False
     """This node has known no other node of its shard since its start."""
-
-    def forget_victory(self) -> None:
-        """The data that have won the comparison are gone."""
-        self.won = None
 
     def record_copy(self, node: NodeId, copy_id: str, asked_at: float) -> None:
         """A node has told the ID of its copy, in answer to a question that was sent at that time."""

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 def wait_for_tail(core: Core) -> float | None:
     """Return until when a candidate should wait before it asks for votes, or None if it need not wait."""
-    tail, has_all = core.tail, core.manual.is_final(core.data.offset)
+    tail, has_all = core.as_replica.tail, core.manual.is_final(core.data.offset)
     if not (tail.sibling or has_all) and guarding_set(core) is not None and core.now >= tail.retry_at:
         peers = (core.peers.get(node.id) for node in core.view.replicas_of(core.view.my_shard_primary.id))
         siblings = [peer for peer in peers if peer is not None and _is_running(core, peer)]
@@ -33,7 +33,7 @@ def wait_for_tail(core: Core) -> float | None:
             return answers_due
         if ahead := [peer for peer in siblings if _is_ahead(core, peer)]:
             _fetch(core, max(ahead, key=lambda peer: peer.announced.offset))
-    return core.tail.until if core.tail.sibling else None
+    return core.as_replica.tail.until if core.as_replica.tail.sibling else None
 
 
 def _ask_for_offsets(core: Core, siblings: list[Peer]) -> float | None:
@@ -56,7 +56,9 @@ def _ask_for_offsets(core: Core, siblings: list[Peer]) -> float | None:
 def _fetch(core: Core, sibling: Peer) -> None:
     size = sibling.announced.offset - core.data.offset
     core.log("notice", f"Fetching the last {size} bytes of the stream from {sibling.id}.")
-    core.tail = Tail(sibling.id, core.view.my_shard_primary.id, core.now + TAIL_PATIENCE * core.settings.node_timeout)
+    core.as_replica.tail = Tail(
+        sibling.id, core.view.my_shard_primary.id, core.now + TAIL_PATIENCE * core.settings.node_timeout
+    )
     core.out.append(Fetch(sibling.id))
 
 
@@ -73,18 +75,16 @@ def _is_ahead(core: Core, peer: Peer) -> bool:
 
 def _may_get_more(core: Core) -> bool:
     """Whether the primary is running, and has writes that may still be on their way to the sibling."""
-    primary = core.peers.get(core.tail.primary)
+    primary = core.peers.get(core.as_replica.tail.primary)
     return primary is not None and _is_ahead(core, primary)
 
 
 def end_fetch_if_done(core: Core) -> None:
     """Return to the primary once the writes are here, or have not come in time."""
-    tail = core.tail
+    tail = core.as_replica.tail
     if not tail.sibling:
         return
     peer = core.peers.get(tail.sibling)
-    if core.view.me.primary != tail.primary:
-        core.tail = Tail()
-    elif peer is None or not (_is_ahead(core, peer) or _may_get_more(core)) or core.now >= tail.until:
-        core.tail = Tail(retry_at=core.now + core.settings.node_timeout)
+    if peer is None or not (_is_ahead(core, peer) or _may_get_more(core)) or core.now >= tail.until:
+        core.as_replica.tail = Tail(retry_at=core.now + core.settings.node_timeout)
         core.out.append(Follow(tail.primary))

@@ -62,7 +62,7 @@ def _why_no_set(core: Core) -> Reason:
 
 def _why_no_leadership(core: Core, now: float) -> Reason:
     """A new leader needs its replicas for its first in-sync set, so it is confirmed before it has recorded one."""
-    lead = core.leadership
+    lead = core.as_primary.leadership
     is_missing = core.settings.quorum and not (now < leads_until(core) if lead.recorded else lead.term)
     return NO_LEADERSHIP if is_missing else NO_REASON
 

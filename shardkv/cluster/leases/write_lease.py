@@ -31,21 +31,21 @@ _SPARE = 4
 
 def partners(core: Core) -> dict[NodeId, None]:
     """The lease partners of a primary: the next primaries with slots in id order. Empty if it needs no lease."""
-    view, before = core.view, core.partners.chosen_from
+    view, before = core.view, core.as_primary.partners.chosen_from
     if view.voter_list.ids or not core.needs_lease:
-        core.partners.chosen_from = None
+        core.as_primary.partners.chosen_from = None
         return {}
     if before is not None and view.nodes is before.nodes:
-        return core.partners.ids
-    core.partners.chosen_from = view
+        return core.as_primary.partners.ids
+    core.as_primary.partners.chosen_from = view
     if before is not None and all(_stands(old) == _stands(new) for old, new in view.changes_since(before)):
-        return core.partners.ids
+        return core.as_primary.partners.ids
     voters = sorted(node.id for node in view.nodes.values() if node.owns_slots and not node.flags & FAILING)
     start = next((index for index, node in enumerate(voters) if node > view.myself), 0)
     ring = [node for node in voters[start:] + voters[:start] if node != view.myself]
     needed = view.quorum - view.me.owns_slots
-    core.partners.ids = dict.fromkeys(ring[: needed + needed // _SPARE + 1])
-    return core.partners.ids
+    core.as_primary.partners.ids = dict.fromkeys(ring[: needed + needed // _SPARE + 1])
+    return core.as_primary.partners.ids
 
 
 def _stands(node: Node | None) -> tuple[str, bool] | None:
@@ -71,7 +71,7 @@ def leased_until(core: Core) -> float:
     """When the lease expires unless more pings are answered. Infinite if this primary alone is a majority. Promotion
     also grants a lease."""
     answered = backed_until(core) if core.view.voter_list.ids else _last_backed(core) + core.settings.node_timeout
-    return max(answered, core.leases.granted_until)
+    return max(answered, core.as_primary.leases.granted_until)
 
 
 def is_renewed_since(core: Core, moment: float) -> bool:

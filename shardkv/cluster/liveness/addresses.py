@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 def learn_own_address(core: Core, local_ip: str) -> None:
     """Take this node's IP address from the local end of an incoming connection."""
-    core.address_confirmed = True
+    core.bus.address_confirmed = True
     if core.settings.announce_ip or not local_ip or core.view.me.ip == local_ip:
         return
     core.set_view(core.view.amend(core.view.myself, ip=local_ip))

@@ -141,7 +141,7 @@ def assess_if_due(core: Core) -> None:
     health, view = core.health, core.view
     if view is not health.assessed:
         urgent = health.assessed is None or view.me is not health.assessed.me
-        urgent = urgent or core.needs_lease != core.leases.was_needed
+        urgent = urgent or core.needs_lease != core.as_primary.leases.was_needed
         health.due = min(health.due, core.now if urgent else health.scan_paused_until)
     if core.now >= health.due:
         assess(core)
@@ -152,7 +152,7 @@ def assess(core: Core) -> None:
     """Decide whether this node may serve clients, and when to check again (``core.health.due``)."""
     view, settings, now = core.view, core.settings, core.now
     core.health.due, core.health.backed = float("inf"), False
-    core.leases.note_role(core.needs_lease, now + settings.node_timeout)
+    core.as_primary.leases.note_role(core.needs_lease, now + settings.node_timeout)
     if view.voter_list.ids and len(view.reachable_voters()) < view.quorum:
         core.health.silent_until = float("inf")
     else:

@@ -45,28 +45,28 @@ def ping_without_gossip(core: Core, peer: Peer) -> None:
 def may_gossip(core: Core) -> bool:
     """Whether the next ping may carry gossip; only the first few per second do. Otherwise a node that joins a thousand
     others would spend seconds exchanging the same entries with each."""
-    if core.now >= core.gossip_rate.since + HOUSEKEEPING:
-        core.gossip_rate.since, core.gossip_rate.pings = core.now, 0
-    core.gossip_rate.pings += 1
-    return core.gossip_rate.pings <= GOSSIP_PINGS
+    if core.now >= core.bus.gossip_rate.since + HOUSEKEEPING:
+        core.bus.gossip_rate.since, core.bus.gossip_rate.pings = core.now, 0
+    core.bus.gossip_rate.pings += 1
+    return core.bus.gossip_rate.pings <= GOSSIP_PINGS
 
 
 def has_news_for(core: Core, peer: Peer) -> bool:
     """Whether a regular ping needs gossip. A replica that has lost its primary needs to hear whether others have."""
     if (
         not core.relies_on_voters
-        or core.suspects
-        or core.now < core.gossip_rate.needed_until
-        or core.primary_watch.alerted
+        or core.bus.suspects
+        or core.now < core.bus.gossip_rate.needed_until
+        or core.as_replica.watch.alerted
     ):
         return True
-    return peer.announced.summary != core.summary.of(core.view) and not core.pacing.waiting
+    return peer.announced.summary != core.bus.summary.of(core.view) and not core.bus.pacing.waiting
 
 
 def report_suspicion(core: Core, node: Node) -> None:
     """As a voter, tell the listed voters and the node's replicas at once that it is suspected."""
     view = core.view
-    core.gossip_rate.needed_until = core.now + (1 + REPORT_LIFE) * core.settings.node_timeout
+    core.bus.gossip_rate.needed_until = core.now + (1 + REPORT_LIFE) * core.settings.node_timeout
     if view.votes(view.me) and core.now >= core.health.silent_until:
         news = Pong(core.header, (_entry(view.nodes[node.id], core.peers[node.id]),))
         replicas = [replica.id for replica in view.replicas_of(node.id)]
@@ -77,8 +77,8 @@ def report_suspicion(core: Core, node: Node) -> None:
 def ping_random_peer(core: Core) -> None:
     """Of five random nodes, ping the one with the oldest pong."""
     oldest: Peer | None = None
-    for _ in range(5 if core.ids else 0):
-        peer = core.peers[core.ids[int(core.rng.random() * len(core.ids))]]
+    for _ in range(5 if core.bus.ids else 0):
+        peer = core.peers[core.bus.ids[int(core.rng.random() * len(core.bus.ids))]]
         if not peer.links.is_up or peer.pings.unanswered_since or core.view.nodes[peer.id].flags & HANDSHAKE:
             continue
         if oldest is None or peer.pings.pong_received < oldest.pings.pong_received:
@@ -94,7 +94,7 @@ def _subjects(core: Core, to: NodeId) -> Iterable[NodeId]:
     dealt = core.deal(min(max(3, (len(peers) + 1) // 10), len(peers)))
     if not core.relies_on_voters or to not in peers:
         return dealt
-    groups = differing_groups(core.summary.of(core.view), peers[to].announced.summary)
+    groups = differing_groups(core.bus.summary.of(core.view), peers[to].announced.summary)
     disputed = [node for node in peers if group_of(node) in groups] if groups else []
     voters = (node for node in core.view.voter_list.ids if group_of(node) in groups)
     more = (core.view.nodes[to].primary or "", *voters, *core.rng.sample(disputed, min(len(disputed), len(dealt))))
@@ -116,7 +116,7 @@ def compose(core: Core, to: NodeId) -> tuple[GossipEntry, ...]:
             if entry is None or peer.pings.entry_node is not node or entry.pong_received != _last_answer(peer):
                 entry = _entry(node, peer)
             entries.append(entry)
-    for about in core.suspects if core.now >= core.health.silent_until else ():
+    for about in core.bus.suspects if core.now >= core.health.silent_until else ():
         if about != to and not nodes[about].flags & HANDSHAKE:
             entries.append(_entry(nodes[about], peers[about]))
     return tuple(entries)
@@ -176,7 +176,7 @@ def absorb(core: Core, sender: Node | None, entries: tuple[GossipEntry, ...]) ->
 
 
 def _add_unknown(core: Core, entry: GossipEntry, strangers: dict[NodeId, Node]) -> None:
-    if entry.flags & UNKNOWN_YET or core.forgotten.get(entry.id, 0.0) > core.now or not valid_entry(entry):
+    if entry.flags & UNKNOWN_YET or core.bus.forgotten.get(entry.id, 0.0) > core.now or not valid_entry(entry):
         return
     strangers[entry.id] = Node(
         entry.id,
@@ -205,10 +205,10 @@ def _relocate(core: Core, node: Node, peer: Peer, entry: GossipEntry) -> None:
 
 def forgotten(core: Core) -> tuple[tuple[NodeId, float], ...]:
     """The forgotten nodes and their remaining ban times, so that peers forget them too."""
-    if not core.forgotten:
+    if not core.bus.forgotten:
         return ()
-    core.forgotten = {node: until for node, until in core.forgotten.items() if until > core.now}
-    return tuple((node, until - core.now) for node, until in core.forgotten.items())
+    core.bus.forgotten = {node: until for node, until in core.bus.forgotten.items() if until > core.now}
+    return tuple((node, until - core.now) for node, until in core.bus.forgotten.items())
 
 
 def apply_forgotten(core: Core, pairs: tuple[tuple[NodeId, float], ...]) -> None:
@@ -222,10 +222,10 @@ def apply_forgotten(core: Core, pairs: tuple[tuple[NodeId, float], ...]) -> None
 
 def ban(core: Core, node: NodeId, seconds: float) -> None:
     """Remove a node, and ignore gossip about it for so long."""
-    core.forgotten[node] = core.now + seconds
+    core.bus.forgotten[node] = core.now + seconds
     core.remove_nodes([node])
 
 
 def lift_bans(core: Core) -> None:
     """Let all forgotten nodes join again."""
-    core.forgotten.clear()
+    core.bus.forgotten.clear()

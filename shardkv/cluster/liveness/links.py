@@ -62,11 +62,11 @@ def tend(core: Core) -> None:
     if core.now >= (due := deadline(core)):
         measure_lateness(core, due)
     choose_watched(core)
-    if core.now >= core.next_random_ping:
-        core.next_random_ping = (core.now // HOUSEKEEPING + 1) * HOUSEKEEPING
+    if core.now >= core.bus.next_random_ping:
+        core.bus.next_random_ping = (core.now // HOUSEKEEPING + 1) * HOUSEKEEPING
         if not core.relies_on_voters:
             ping_random_peer(core)
-    agenda = core.agenda
+    agenda = core.bus.agenda
     while agenda and agenda[0][0] <= core.now:
         due, _, node = heappop(agenda)
         peer = core.peers.get(node)
@@ -78,8 +78,8 @@ def tend(core: Core) -> None:
 
 def postpone_checks(core: Core) -> None:
     """Move the next checks back where answers have made them needless, which saves a wake-up for each."""
-    agenda = core.agenda
-    while agenda and agenda[0][0] < core.next_random_ping:
+    agenda = core.bus.agenda
+    while agenda and agenda[0][0] < core.bus.next_random_ping:
         due, _, node = agenda[0]
         peer = core.peers.get(node)
         if peer is not None and peer.links.check_at == due:
@@ -92,7 +92,9 @@ def postpone_checks(core: Core) -> None:
 
 def deadline(core: Core) -> float:
     """When ``tend`` is next due."""
-    return min(core.next_random_ping, core.agenda[0][0] if core.agenda else _NEVER, core.pacing.next_turn)
+    return min(
+        core.bus.next_random_ping, core.bus.agenda[0][0] if core.bus.agenda else _NEVER, core.bus.pacing.next_turn
+    )
 
 
 def link_up(core: Core, peer: Peer) -> None:
@@ -114,7 +116,7 @@ def link_up(core: Core, peer: Peer) -> None:
 
 def link_lost(core: Core, link: int) -> None:
     """Handle a broken link. For an outbound link, the peer's timeout starts now."""
-    peer = core.peers.get(core.links.get(link, ""))
+    peer = core.peers.get(core.bus.links.get(link, ""))
     if peer is not None:
         # Failure detection counts from an unanswered ping; a ping that cannot be sent counts as one.
         peer.pings.expect_answer(core.now)
@@ -244,7 +246,7 @@ def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:
             elif peer.id in partners(core) or (peer.id in core.view.voter_list.ids and core.needs_lease):
                 # The pong will make the next ping due earlier than that.
                 moments.append(max(peer.pings.last_sent, core.now) + timeout * RENEWAL)
-    if peer.links.outbound is None and node.can_be_dialled and peer.id not in core.pacing.waiting:
+    if peer.links.outbound is None and node.can_be_dialled and peer.id not in core.bus.pacing.waiting:
         moments.append(_redial_at(core, peer))
     if peer.pings.unanswered_since and not node.flags & (FAILING | HANDSHAKE):
         moments.append(_suspect_at(core, peer, timeout))

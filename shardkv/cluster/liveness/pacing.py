@@ -21,16 +21,16 @@ if TYPE_CHECKING:
 
 def request_dial(core: Core, peer: Peer) -> None:
     """Dial a peer now, or in its turn."""
-    if peer.id in core.watching.needed or core.view.nodes[peer.id].flags & (FAILING | HANDSHAKE):
-        core.pacing.waiting.pop(peer.id, None)
+    if peer.id in core.bus.watching.needed or core.view.nodes[peer.id].flags & (FAILING | HANDSHAKE):
+        core.bus.pacing.waiting.pop(peer.id, None)
         core.dial(peer)
     else:
-        core.pacing.waiting.setdefault(peer.id, core.now + core.rng.random())
+        core.bus.pacing.waiting.setdefault(peer.id, core.now + core.rng.random())
 
 
 def take_turn(core: Core) -> None:
     """Dial as many of the waiting peers as the limit allows."""
-    pacing = core.pacing
+    pacing = core.bus.pacing
     pacing.dialling = [node for node in pacing.dialling if core.now < _turn_ends_at(core, node)]
     for node in nsmallest(HANDSHAKES_AT_ONCE - len(pacing.dialling), pacing.waiting, key=pacing.waiting.__getitem__):
         del pacing.waiting[node]

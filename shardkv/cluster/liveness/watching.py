@@ -26,8 +26,13 @@ _DISPUTED_AT_ONCE = 3
 
 def is_watched(core: Core, peer: Peer) -> bool:
     """Whether this node pings a peer regularly, and dials it again promptly. It watches a new one until it is heard."""
-    state = core.watching
-    if state.watches_all or peer.id in state.needed or peer.id in core.suspects or core.now < peer.links.watched_until:
+    state = core.bus.watching
+    if (
+        state.watches_all
+        or peer.id in state.needed
+        or peer.id in core.bus.suspects
+        or core.now < peer.links.watched_until
+    ):
         return True
     return not (peer.arrivals.last or core.view.nodes[peer.id].failing)
 
@@ -35,12 +40,12 @@ def is_watched(core: Core, peer: Peer) -> bool:
 def is_only_listened_to(core: Core, peer: Peer) -> bool:
     """Whether this voter leaves it to a peer to ping."""
     is_voter = core.relies_on_voters and core.view.is_acceptor
-    return is_voter and peer.id not in core.watching.needed and core.now >= peer.links.watched_until
+    return is_voter and peer.id not in core.bus.watching.needed and core.now >= peer.links.watched_until
 
 
 def choose_watched(core: Core) -> None:
     """Bring the choice up to date. Called at every tick."""
-    view, state = core.view, core.watching
+    view, state = core.view, core.bus.watching
     if state.chosen_in is view.token:
         return
     needed = _needed_nodes(core)
@@ -71,7 +76,7 @@ def _needed_nodes(core: Core) -> set[NodeId]:
 
 def compare_with_voter(core: Core, voter: Peer) -> None:
     """Watch some nodes about which a voter has disagreed twice in a row. The first time, news may be on their way."""
-    state, mine = core.watching, core.summary.of(core.view)
+    state, mine = core.bus.watching, core.bus.summary.of(core.view)
     if mine == voter.announced.summary:
         state.disagreements.pop(voter.id, None)
         return
@@ -80,7 +85,7 @@ def compare_with_voter(core: Core, voter: Peer) -> None:
         return
     groups = differing_groups(mine, voter.announced.summary)
     state.disagreements[voter.id] = core.now, groups
-    if (lasting := groups & earlier) and not core.pacing.waiting:
+    if (lasting := groups & earlier) and not core.bus.pacing.waiting:
         disputed = [peer for peer in core.peers.values() if group_of(peer.id) in lasting]
         for peer in core.rng.sample(disputed, min(len(disputed), _DISPUTED_AT_ONCE)):
             core.watch_peer(peer)

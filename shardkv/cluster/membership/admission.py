@@ -70,6 +70,6 @@ def admit_message(core: Core, event: Received) -> bool:
 
 
 def _complain(core: Core, event: Received, reason: str) -> None:
-    if core.now >= core.refused_at + LOG_INTERVAL:
-        core.refused_at = core.now
+    if core.now >= core.bus.refused_at + LOG_INTERVAL:
+        core.bus.refused_at = core.now
         core.log("warning", f"A node at {event.peer_ip} cannot join: {reason}")

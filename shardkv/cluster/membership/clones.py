@@ -81,6 +81,6 @@ def receive_duplicate(core: Core, message: Duplicate) -> None:
 
 
 def _warn(core: Core, text: str) -> None:
-    if core.now >= core.clone_logged_at + LOG_INTERVAL:
-        core.clone_logged_at = core.now
+    if core.now >= core.bus.clone_logged_at + LOG_INTERVAL:
+        core.bus.clone_logged_at = core.now
         core.log("warning", text)

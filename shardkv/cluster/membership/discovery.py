@@ -36,7 +36,7 @@ rest."""
 
 def search(core: Core) -> None:
     """Look for the nodes that are missing, if it is time."""
-    state = core.search
+    state = core.bus.search
     if core.now < state.due:
         return
     if not core.settings.seeds:
@@ -57,7 +57,7 @@ def search(core: Core) -> None:
         state.ask_at = core.now + state.pause
         core.out.append(Resolve(_hosts(core, missing)))
     state.missing = len(missing)
-    state.due = min(state.ask_at, core.now + HOUSEKEEPING) if missing else core.next_random_ping
+    state.due = min(state.ask_at, core.now + HOUSEKEEPING) if missing else core.bus.next_random_ping
 
 
 def _missing_nodes(core: Core) -> list[Node]:
@@ -86,7 +86,7 @@ def _hosts(core: Core, missing: list[Node]) -> tuple[tuple[str, int], ...]:
 
 def ask(core: Core, places: tuple[tuple[str, int], ...]) -> None:
     """Probe the resolved addresses whose nodes are not known yet."""
-    state = core.search
+    state = core.bus.search
     if not state.missing:
         return  # all have been found meanwhile
     # On dual-stack hosts, keep the cluster's address family: clients may not support the other.
@@ -110,7 +110,11 @@ def _should_probe(core: Core, place: tuple[str, int]) -> bool:
     """Whether the address is neither this node's nor being probed. Loopback is only used if all nodes are on this host,
     since it would be wrong for other hosts."""
     me = core.view.me
-    if place == (me.ip, me.bus_port) or core.search.places.get(place) == me.id or place in core.search.links.values():
+    if (
+        place == (me.ip, me.bus_port)
+        or core.bus.search.places.get(place) == me.id
+        or place in core.bus.search.links.values()
+    ):
         return False
     return not _is_loopback(place[0]) or all(not n.ip or _is_loopback(n.ip) for n in core.view.nodes.values())
 
@@ -124,32 +128,32 @@ def _is_loopback(ip: str) -> bool:
 
 def greet(core: Core, link: int) -> None:
     """Ping a probed address once it is connected."""
-    if link in core.search.links:
+    if link in core.bus.search.links:
         core.send(link, Ping(core.header))
 
 
 def lose(core: Core, link: int) -> None:
     """Forget a probe whose link failed or closed."""
-    core.search.links.pop(link, None)
-    core.search.dialled.pop(link, None)
+    core.bus.search.links.pop(link, None)
+    core.bus.search.dialled.pop(link, None)
 
 
 def found(core: Core, event: Received) -> bool:
     """Handle a reply on a probe link. If it is from a missing node, assign the link to it and return True."""
-    place = core.search.links.get(event.link)
+    place = core.bus.search.links.get(event.link)
     if place is None:
         return False
     header = event.message.header
     peer = core.peers.get(header.sender)
     if peer is None or peer.links.is_up or not valid_header(header):
-        if peer is None and header.sender != core.view.myself and core.search.places.get(place) != header.sender:
+        if peer is None and header.sender != core.view.myself and core.bus.search.places.get(place) != header.sender:
             core.log("notice", f"Ignoring unknown node at {place[0]}, bus port {place[1]}.")
         _close_probe(core, event.link)
     else:
         update_address(core, peer, event, header)
         lose(core, event.link)
         core.adopt(peer, event.link)
-    core.search.places[place] = header.sender
+    core.bus.search.places[place] = header.sender
     return peer is not None and peer.links.outbound == event.link
 
 

@@ -62,7 +62,7 @@ def keep_out(core: Core, event: Received) -> bool:
         return False
     if isinstance(message, Ping | Meet | Pong):
         _send_ids(core, event.link)
-    dialled = view.nodes.get(core.links.get(event.link, ""))
+    dialled = view.nodes.get(core.bus.links.get(event.link, ""))
     if dialled is not None and dialled.flags & HANDSHAKE:
         core.log("warning", f"CLUSTER MEET with {dialled.address} has failed, because one of the two is given up.")
         core.remove_nodes([dialled.id])
@@ -77,7 +77,7 @@ def compare_given_up(core: Core, header: Header, link: int) -> None:
 
 def receive_given_up(core: Core, message: GivenUp, link: int) -> None:
     """Believe a member, or the node that this one has tried to meet if it says that this one is given up."""
-    if message.header.sender in core.peers or (link in core.links and core.view.myself in message.nodes):
+    if message.header.sender in core.peers or (link in core.bus.links and core.view.myself in message.nodes):
         record_given_up(core, message.nodes)
 
 

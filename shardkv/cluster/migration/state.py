@@ -85,8 +85,6 @@ class Strays:
 
     inherited: int
     """The slots that this node has marked because of its primary, or before its restart."""
-    named: int = 0
-    """The slots that this replica's primary currently lists in ``Header.strays``."""
     owners_asked: bool = False
     """This primary has asked the owners of these slots since it began to serve."""
 
@@ -97,7 +95,3 @@ class Strays:
     def emptied(self, slots: int) -> None:
         """These slots hold no keys any more."""
         self.inherited &= ~slots
-
-    def forget_primary(self) -> None:
-        """This node no longer follows the primary that has named the slots."""
-        self.named = 0

@@ -33,11 +33,9 @@ def tend_strays(core: Core, before: ClusterView) -> None:
     if view is not before:
         if view.me.is_replica and before.me.is_primary:
             core.strays.inherited |= before.strays
-        elif view.me.is_primary and before.me.is_replica:
-            core.strays.named = 0
-        elif view.me.is_primary and _moves_changed(view, before):
+        elif view.me.is_primary and before.me.is_primary and _moves_changed(view, before):
             _tell_replicas(core)
-    if marked := core.strays.inherited | core.strays.named:
+    if marked := core.strays.inherited | core.as_replica.primarys_strays:
         core.strays.inherited = marked & ~(view.my_shard_primary.slots | bitmap_of(view.importing))
         if core.strays.inherited & ~view.strays:
             core.set_view(view.but(strays=view.strays | core.strays.inherited))
@@ -86,7 +84,7 @@ def receive_strays(core: Core, sender: Node, header: Header) -> None:
     """Copy the marks of this node's primary, or delete the inherited keys of slots that the sender claims."""
     me = core.view.me
     if sender.id == me.primary:
-        core.strays.named = unpack_bitmap(header.strays)
+        core.as_replica.primarys_strays = unpack_bitmap(header.strays)
     elif core.strays.inherited and is_confirmed(core) and not header.mflags & UNCONFIRMED:
         claimed = core.strays.inherited & sender.slots & unpack_bitmap(header.slots) & ~unpack_bitmap(header.strays)
         core.strays.inherited &= ~claimed

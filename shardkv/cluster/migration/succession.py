@@ -102,7 +102,9 @@ def _renew(core: Core) -> None:
 def _term(core: Core) -> int:
     """Return the epoch since which this primary leads its shard, which is never 0. It orders the shard's writes."""
     view, noted = core.view, core.view.in_sync.get(core.view.me.shard_id)
-    return core.leadership.term or max(view.elected_in(view.me.shard_id), 1 if noted is None else noted.since[0], 1)
+    return core.as_primary.leadership.term or max(
+        view.elected_in(view.me.shard_id), 1 if noted is None else noted.since[0], 1
+    )
 
 
 # The replica --------------------------------------------------------------------------------------------------------

@@ -71,8 +71,8 @@ def is_member(core: Core) -> bool:
 
 def standbys(core: Core) -> tuple[Copy, ...]:
     """On a replica: the copies that its leader leaves out of the set only for their speed."""
-    is_current = core.now < core.standbys.until or is_busy(core, core.view.me.primary or "")
-    return core.standbys.copies if is_current else ()
+    is_current = core.now < core.as_replica.standbys.until or is_busy(core, core.view.me.primary or "")
+    return core.as_replica.standbys.copies if is_current else ()
 
 
 def is_standby(core: Core) -> bool:
@@ -114,7 +114,7 @@ def receive_sync_request(core: Core, leader: Peer, request: SyncRequest, link: i
     may_lead = not (counts_wrongly or has_successor(core, request.header))
     agreed = _sound(request) and may_lead and _note(core, shard, leader.id, request)
     if agreed and request.number and leader.id == core.view.me.primary:
-        core.standbys = Standbys(request.standby, core.now + request.lease)
+        core.as_replica.standbys = Standbys(request.standby, core.now + request.lease)
     if core.view.is_acceptor or shard == core.view.me.shard_id or not request.term:
         _answer(core, link, request, agreed=agreed)
 

@@ -40,39 +40,38 @@ _NEVER = float("inf")
 
 def _resign(core: Core, since: float) -> None:
     """Stop leading."""
-    lead = core.leadership
+    lead = core.as_primary.leadership
     lead.since = since
     lead.term = lead.claim = 0
     lead.ask_at = 0.0
     lead.forced = False
     lead.recorded, lead.asked, lead.joining = None, {}, ()
     forget_answers(core)
-    core.selection.forget_standbys()
+    core.as_primary.selection.forget_standbys()
 
 
 def leads(core: Core) -> bool:
     """Whether replicas may sync from this node. With quorum durability, a primary needs the consent of a majority."""
-    return not (core.settings.quorum and core.needs_lease) or bool(core.leadership.term)
+    return not (core.settings.quorum and core.needs_lease) or bool(core.as_primary.leadership.term)
 
 
 def stop_leading(core: Core) -> None:
     """Give up the leadership, or the request for it, because the copy that has asked for it is gone."""
     _resign(core, 0.0)
-    core.leadership.followed_term = 0
 
 
 def take_over(core: Core) -> None:
     """Record that the operator has promoted this node regardless of its data."""
     _resign(core, core.now)
-    core.leadership.forced = True
+    core.as_primary.leadership.forced = True
 
 
 def lead_shard(core: Core) -> None:
     """Take the next step as the leader of a shard."""
-    lead, view, quorum = core.leadership, core.view, core.settings.quorum
+    lead, view, quorum = core.as_primary.leadership, core.view, core.settings.quorum
     lead.due = _NEVER
     if view.me.is_replica and core.data.linked:
-        lead.followed_term = core.position.term
+        core.as_copy.followed_term = core.position.term
     noted = view.in_sync.get(view.me.shard_id) if view.in_sync else None
     if not core.needs_lease or not (quorum or (noted is not None and noted.copies)):
         _retire(core)
@@ -93,7 +92,7 @@ def _sponsored(core: Core) -> Copy | None:
     if comparison.best is None or noted is None:
         return None
     if admitted := [copy for copy in noted.copies if copy.node == comparison.best]:
-        return admitted[0] if core.leadership.term else None
+        return admitted[0] if core.as_primary.leadership.term else None
     copy_id = comparison.copy_ids.get(comparison.best)
     return Copy(comparison.best, copy_id) if copy_id else None
 
@@ -101,7 +100,7 @@ def _sponsored(core: Core) -> Copy | None:
 def _retire(core: Core) -> None:
     """Stop leading, because another node is the primary or because quorum durability is off. In the first case this
     node discards its held replies, so the next leader need not wait for the lease to expire."""
-    lead = core.leadership
+    lead = core.as_primary.leadership
     if lead.term and lead.recorded and core.view.me.is_replica:
         noted = core.view.in_sync.get(core.view.me.shard_id)
         if noted is not None and noted.ballot == (lead.term, core.view.myself):
@@ -112,7 +111,7 @@ def _retire(core: Core) -> None:
 
 def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
     """Handle the reply to a ``SyncRequest``."""
-    lead = core.leadership
+    lead = core.as_primary.leadership
     sender.knows_standby, sender.copy_id = ack.knows_standby, ack.copy_id
     if ack.sent <= core.left_shard_at:
         return
@@ -130,7 +129,7 @@ def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
 def _request_leadership(core: Core) -> None:
     """Ask to be accepted as the leader. It keeps asking in the same epoch until it learns of a greater
     ballot, however long the others take to answer."""
-    lead, view = core.leadership, core.view
+    lead, view = core.as_primary.leadership, core.view
     noted = view.in_sync.get(view.me.shard_id) or InSync(1, view.myself)
     stands = lead.claim and noted.ballot == (lead.claim, view.myself)
     # If this node is one of the majority, its own promise to the former leader must have ended too.
@@ -163,7 +162,7 @@ def ask_acceptors(core: Core, request: SyncRequest, *others: NodeId) -> None:
 
 
 def _become_leader(core: Core) -> None:
-    lead = core.leadership
+    lead = core.as_primary.leadership
     assert core.needs_lease
     lead.term, lead.claim, lead.ask_at, lead.waiting_since = lead.claim, 0, 0.0, core.now
     forget_answers(core)
@@ -175,7 +174,7 @@ def _become_leader(core: Core) -> None:
 
 def _maintain_set(core: Core) -> None:
     """Have the nodes record the in-sync set, and renew the lease."""
-    lead, view = core.leadership, core.view
+    lead, view = core.as_primary.leadership, core.view
     noted = view.in_sync[view.me.shard_id]
     lead.joining = ()
     wanted = _wanted(core, noted) if core.settings.quorum else ()
@@ -189,7 +188,8 @@ def _maintain_set(core: Core) -> None:
         lead.asked.update(dict.fromkeys(wanted))
         core.broadcast(_request_for(core, noted, core.settings.node_timeout))
         lead.ask_at = next_renewal(core)
-        lead.forced, lead.followed_term = False, 0
+        lead.forced = False
+        core.as_copy.followed_term = 0
         names = ", ".join(copy.node for copy in wanted) or "none, durability is local"
         core.log("notice", f"In-sync set of epoch {noted.term}, change {noted.number}: {names}")
     if lead.asked and is_agreed(core, noted.number):
@@ -198,14 +198,16 @@ def _maintain_set(core: Core) -> None:
     if core.now >= lead.ask_at:
         lead.ask_at = next_renewal(core)
         _renew(core, noted)
-    if not core.backing.is_granted:  # Otherwise the acceptors refuse nothing, so their answers can only be late.
-        lead.ask_at = min(lead.ask_at, next_attempt(core, max(lead.waiting_since, core.backing.since)))
+    if (
+        not core.as_primary.backing.is_granted
+    ):  # Otherwise the acceptors refuse nothing, so their answers can only be late.
+        lead.ask_at = min(lead.ask_at, next_attempt(core, max(lead.waiting_since, core.as_primary.backing.since)))
     lead.due = lead.ask_at
 
 
 def _renew(core: Core, noted: InSync) -> None:
     """Ask for the lease. That tells the replicas nothing while they all follow as members, and know it."""
-    request, numbers = _request_for(core, noted, core.settings.node_timeout), core.backing.numbers
+    request, numbers = _request_for(core, noted, core.settings.node_timeout), core.as_primary.backing.numbers
     running = (node.id for node in core.view.shard_mates if not node.failing)
     if core.replies.order.missing or not all(
         noted.names(node) and numbers.get(node) == noted.number for node in running
@@ -218,7 +220,7 @@ def _renew(core: Core, noted: InSync) -> None:
 
 def _await_replicas(core: Core) -> None:
     """Keep asking the other nodes for their copies and for a greater ballot, while this leader has no set yet."""
-    lead = core.leadership
+    lead = core.as_primary.leadership
     if core.now >= lead.ask_at and (question := evidence(core)) is not None:
         lead.ask_at = core.now + core.settings.node_timeout * RENEWAL
         ask_acceptors(core, question)
@@ -231,7 +233,7 @@ def _wanted(core: Core, noted: InSync) -> tuple[Copy, ...] | None:
     Replies first wait for each chosen replica, and the set does not change until all of these have every acknowledged
     write. So a standby has joined by the time the member that it replaces leaves.
     """
-    lead = core.leadership
+    lead = core.as_primary.leadership
     members = noted.copies if noted.number else ()
     certain = core.data.awaited == core.replies.order.serial and core.replies.term == lead.term
     mine = Copy(core.view.myself, core.data.copy_id)
@@ -257,7 +259,7 @@ def _wanted(core: Core, noted: InSync) -> tuple[Copy, ...] | None:
 def _keep_enough(core: Core, noted: InSync, replicas: tuple[Copy, ...]) -> tuple[Copy, ...] | None:
     """Add the members of the last set to these replicas if they are too few. Returns None if a new leader cannot do
     that, because it does not know that those members have all of its data."""
-    lead = core.leadership
+    lead = core.as_primary.leadership
     if len(replicas) >= core.settings.min_replicas or lead.forced:
         return replicas
     others = {node.id: node for node in core.view.shard_mates if all(node.id != copy.node for copy in replicas)}
@@ -265,49 +267,49 @@ def _keep_enough(core: Core, noted: InSync, replicas: tuple[Copy, ...]) -> tuple
     if noted.number or not kept:
         return (*replicas, *kept)
     # The leader from which this node has its data does have all of them. A set with it lets this node serve reads.
-    is_predecessor = all((lead.followed_term, copy.node) == noted.since[:2] for copy in kept)
+    is_predecessor = all((core.as_copy.followed_term, copy.node) == noted.since[:2] for copy in kept)
     has_waited = core.now >= lead.waiting_since + GATHERING or all(node.flags & FAILING for node in others.values())
     return (*replicas, *kept) if is_predecessor and has_waited else None
 
 
 def admits(core: Core, node: NodeId) -> bool:
     """Whether this leader is adding a replica to its set, and a majority has not recorded that yet."""
-    lead = core.leadership
-    coming = (*lead.joining, *lead.asked, *core.selection.outside)
+    lead = core.as_primary.leadership
+    coming = (*lead.joining, *lead.asked, *core.as_primary.selection.outside)
     return any(copy.node == node and copy not in (lead.recorded or ()) for copy in coming)
 
 
 def _request_for(core: Core, noted: InSync, lease: float) -> SyncRequest:
-    standby = core.selection.standby
+    standby = core.as_primary.selection.standby
     return SyncRequest(core.header, noted.term, noted.number, noted.copies, core.now, lease, standby=standby)
 
 
 def repeat_sync_request(core: Core, peer: Peer) -> None:
     """Ask a node again on a new link, because the last request may have been lost with the old one."""
     noted = guarding_set(core)
-    if noted is not None and noted.number and noted.ballot == (core.leadership.term, core.view.myself):
+    if noted is not None and noted.number and noted.ballot == (core.as_primary.leadership.term, core.view.myself):
         core.send_to(peer.id, _request_for(core, noted, core.settings.node_timeout))
 
 
 def ask_anew(core: Core) -> None:
     """Repeat the present request, because the voter list or the node timeout has changed."""
     count_later_answers(core)
-    core.leadership.ask_at = core.now + INSTANT
+    core.as_primary.leadership.ask_at = core.now + INSTANT
 
 
 def cannot_change_set(core: Core) -> bool:
     """Whether replies wait for a lost replica, because no majority has recorded a set without it for a node timeout.
     Acceptors whose disks hang still renew the lease."""
-    lead, is_waiting = core.leadership, core.replies.order.missing
+    lead, is_waiting = core.as_primary.leadership, core.replies.order.missing
     return bool(lead.asked and is_waiting) and core.now >= lead.waiting_since + core.settings.node_timeout
 
 
 def has_leadership(core: Core) -> bool:
     """Whether a majority has recorded a set of this node, and accepts no other leader yet."""
-    return bool(core.leadership.recorded) and core.now < leads_until(core) and not cannot_change_set(core)
+    return bool(core.as_primary.leadership.recorded) and core.now < leads_until(core) and not cannot_change_set(core)
 
 
 def awaits_replicas(core: Core) -> bool:
     """Whether this node leads its shard, but has too few replicas to propose its first set."""
-    lead = core.leadership
+    lead = core.as_primary.leadership
     return bool(lead.term) and lead.recorded is None and not lead.asked

@@ -53,7 +53,7 @@ def _may_renew_late(core: Core) -> bool:
     """Whether a new lease would show that no other node has served since the last. The pongs of versions before 0.8.0
     do not show that."""
     if core.settings.quorum:
-        return bool(core.leadership.recorded)
+        return bool(core.as_primary.leadership.recorded)
     if core.standing.phase in (Phase.FOLLOWING, Phase.CAMPAIGNING):
         return False  # Even if it has just been elected, it has no lease to renew.
     is_shown = core.view.voter_list.ids or all(peer.announced.is_since_0_8 for peer in core.peers.values())
@@ -64,7 +64,7 @@ def await_copies(core: Core) -> None:
     """Tell the engine what replies must wait for, or why it must refuse."""
     replies, last = core.replies, core.replies.order
     if core.settings.quorum and core.needs_lease:
-        is_new_term = replies.term != core.leadership.term
+        is_new_term = replies.term != core.as_primary.leadership.term
         if is_new_term:
             _begin_term(core)
         _send(core, _decide(core, last.serial + is_new_term))
@@ -96,13 +96,13 @@ def _begin_term(core: Core) -> None:
         grace = SLOW_ANSWER + GATHERING * awaits_replicas(core) if is_majority_reachable(core.view) else 0.0
         replies.refuse_at = core.now + grace
         replies.patient_until = core.now + SLOW_ANSWER + FIRST_REPLY * core.settings.node_timeout
-    replies.term = core.leadership.term
+    replies.term = core.as_primary.leadership.term
     replies.lacking_since = core.now if replies.term else inf
 
 
 def _awaited_copies(core: Core) -> tuple[Copy, ...] | None:
     """Return the replicas of every set that a majority may have recorded, and those that are about to join."""
-    lead = core.leadership
+    lead = core.as_primary.leadership
     if not lead.recorded:
         return None
     return tuple(sorted(copy for copy in {*lead.recorded, *lead.asked, *lead.joining} if copy.node != core.view.myself))

@@ -73,11 +73,11 @@ def _is_welcome(core: Core, state: CopyState, *, is_member: bool) -> bool:
 
 
 def _is_leaving(core: Core, copy: Copy) -> bool:
-    return core.now < core.selection.leaving.get(copy.node, 0.0)
+    return core.now < core.as_primary.selection.leaving.get(copy.node, 0.0)
 
 
 def _trial(core: Core, copy: Copy) -> float:
-    count, last = core.selection.departures.get(copy.node, (0, -inf))
+    count, last = core.as_primary.selection.departures.get(copy.node, (0, -inf))
     if core.now >= last + FORGIVEN:
         return FIRST_TRIAL
     return min(TRIAL * 2.0 ** min(count - 1, 16), LONGEST_TRIAL)
@@ -103,7 +103,7 @@ def _needs(core: Core) -> list[tuple[Callable[[Copy], bool], int]]:
 
 def note_choice(core: Core, members: tuple[Copy, ...], replicas: list[CopyState], wanted: tuple[Copy, ...]) -> bool:
     """Count the departures from ``members`` to the new set ``wanted``. Returns whether the standbys have changed."""
-    state, before = core.selection, core.selection.standby
+    state, before = core.as_primary.selection, core.as_primary.selection.standby
     outside = [replica.copy for replica in replicas if replica.copy not in wanted]
     for copy in outside:
         if copy in members and not _is_leaving(core, copy):

@@ -24,9 +24,6 @@ class Leadership:
     """The epoch in which this node became the leader, or 0 if it does not lead."""
     waiting_since: float = 0.0
     """When this node became the leader, or proposed the first of the sets that no majority has recorded yet."""
-    followed_term: int = 0
-    """The term of the last leader whose writes this node got as a replica. It is 0 once this node has recorded a
-    set."""
     claim: int = 0
     """The epoch in which this node is asking to become the leader."""
     forced: bool = False
@@ -131,7 +128,3 @@ class Standbys:
 
     copies: tuple[Copy, ...] = ()
     until: float = 0.0
-
-    def forget(self) -> None:
-        """Call this when the node gets another primary."""
-        self.copies, self.until = (), 0.0

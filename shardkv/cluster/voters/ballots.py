@@ -35,8 +35,8 @@ def ballot_refusal(core: Core, candidate: NodeId, epoch: int, theirs: VoterList 
 
 
 def _has_voted(core: Core, shard: str, epoch: int, candidate: NodeId) -> bool:
-    last = core.election.last_votes.get(shard, (0, ""))
-    closed = core.election.closed_epoch if shard else core.view.last_vote_epoch
+    last = core.as_id.votes.last_votes.get(shard, (0, ""))
+    closed = core.as_id.votes.closed_epoch if shard else core.view.last_vote_epoch
     return epoch <= max(closed, last[0]) and last != (epoch, candidate)
 
 
@@ -51,7 +51,7 @@ def cast_vote(core: Core, candidate: NodeId, epoch: int, shard: str = "", until:
         core.set_view(core.view.but(last_vote_epoch=epoch))
     if shard and epoch > core.view.open_votes.get(shard, 0):
         core.set_view(core.view.but(open_votes={**core.view.open_votes, shard: epoch}))
-    core.election.record_vote(shard, epoch, candidate, until, offset)
+    core.as_id.votes.record_vote(shard, epoch, candidate, until, offset)
 
 
 def open_vote(core: Core, shard: str) -> int:
@@ -60,7 +60,7 @@ def open_vote(core: Core, shard: str) -> int:
     soon as it begins a handover that the candidate lacks. With a voter list, it therefore cannot give away a slot that
     the winner will serve."""
     epoch = core.view.open_votes.get(shard, 0)
-    is_over = epoch and (core.now >= core.election.running_until.get(shard, 0.0) or _is_fenced_out(core, shard))
+    is_over = epoch and (core.now >= core.as_id.votes.running_until.get(shard, 0.0) or _is_fenced_out(core, shard))
     return epoch if is_over and not core.has_older_electors(shard) else 0
 
 
@@ -69,4 +69,4 @@ def _is_fenced_out(core: Core, shard: str) -> bool:
     if (leader := core.view.leader_of(shard)) is None:
         return False
     fence = core.fence.offset if leader.id == core.view.myself else core.peers[leader.id].announced.fence
-    return core.election.voted_offsets.get(shard, 0) < fence
+    return core.as_id.votes.voted_offsets.get(shard, 0) < fence

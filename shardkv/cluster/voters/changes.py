@@ -46,7 +46,7 @@ def adopt_list(core: Core, voters: VoterList) -> None:
     """Use this voter list from now on. A lease that was granted under the former list lasts until it runs out or is
     given up."""
     if core.needs_lease:
-        core.leases.limit(min(leased_until(core), core.now + core.settings.node_timeout))
+        core.as_primary.leases.limit(min(leased_until(core), core.now + core.settings.node_timeout))
     if voters.ids != core.view.voter_list.ids:
         core.log("notice", f"Voters as of epoch {voters.epoch}: {', '.join(voters.ids)}")
     if voters.acceptors not in (core.view.voter_list.acceptors, SWITCHING):
@@ -55,7 +55,7 @@ def adopt_list(core: Core, voters: VoterList) -> None:
     core.voters_change_until = _step_deadline(core)
     ask_anew(core)
     core.election.withdraw()
-    core.leases.renew_at(core.now)
+    core.as_primary.leases.renew_at(core.now)
     core.health.assess_at(core.now)
 
 
@@ -65,7 +65,7 @@ def force_list(core: Core, ids: tuple[NodeId, ...]) -> None:
     if not (core.view.assigned or core.view.in_sync) and next_acceptors(core) > kind:
         kind = VOTERS
     core.set_view(core.view.in_epoch(epoch))
-    core.change = None
+    core.as_id.change = None
     core.log("warning", "Replacing the voters without the consent of a majority (user request).")
     adopt_list(core, VoterList(epoch, 1, ids, kind))
     core.broadcast(Pong(core.header))
@@ -95,7 +95,7 @@ def set_voters(core: Core, order: SetVoters) -> Reply:
     elif len(view.reachable_voters()) < view.quorum:
         raise ReplyError("ERR Most of the present voters are not reachable. If they are lost for good, use FORCE")
     else:
-        core.change = None if goal == view.voter_list.ids else Change(goal, _step_deadline(core), view.voter_list)
+        core.as_id.change = None if goal == view.voter_list.ids else Change(goal, _step_deadline(core), view.voter_list)
     return OK
 
 
@@ -104,7 +104,7 @@ def switch_acceptors(core: Core) -> None:
     it, it gives way to a change that another node may be making."""
     view, voters = core.view, core.view.voter_list
     if (
-        core.change is not None
+        core.as_id.change is not None
         or view.myself not in voters.ids
         or len(reachable := view.reachable_voters()) < view.quorum
     ):
@@ -113,7 +113,7 @@ def switch_acceptors(core: Core) -> None:
         return
     wanted = next_acceptors(core)
     if wanted < voters.acceptors or (wanted > voters.acceptors and core.now >= core.voters_change_until):
-        core.change = Change(voters.ids, _step_deadline(core), voters)
+        core.as_id.change = Change(voters.ids, _step_deadline(core), voters)
 
 
 def _check_nodes(core: Core, goal: tuple[NodeId, ...]) -> None:
@@ -140,18 +140,18 @@ def _step_deadline(core: Core) -> float:
 
 def change_voters(core: Core) -> None:
     """Advance this node's change of voters."""
-    change = core.change
+    change = core.as_id.change
     assert change is not None
     if core.view.voter_list != change.known or core.now >= change.gives_up_at:
         reason = "no majority has agreed" if core.view.voter_list == change.known else "another node has changed them"
         core.log("warning", f"Giving up the change of voters: {reason}.")
-        core.change = None
+        core.as_id.change = None
         return
     if not change.elected:
         _hold_election(core, change)
     if change.elected:
         _await_records(core, change)
-    if core.change is not None and change.epoch and core.now >= change.due:
+    if core.as_id.change is not None and change.epoch and core.now >= change.due:
         change.due = next_attempt(core, change.asked_since)
         request = VotersRequest(core.header, change.epoch, change.records)
         for node in core.view.nodes.values():
@@ -193,7 +193,7 @@ def _await_records(core: Core, change: Change) -> None:
     _publish(core, change, change.planned)
     core.broadcast(Pong(core.header))
     if change.known.ids == change.goal and change.known.acceptors == next_acceptors(core):
-        core.change = None
+        core.as_id.change = None
     else:
         change.epoch, change.gives_up_at = 0, _step_deadline(core)
 
@@ -237,7 +237,7 @@ def _next_list(core: Core, ids: tuple[NodeId, ...], goal: tuple[NodeId, ...]) ->
 
 def receive_voters_ack(core: Core, sender: Peer, ack: VotersAck) -> None:
     """Count a vote, or after the election, a node that has recorded the list."""
-    change = core.change
+    change = core.as_id.change
     if change is None or ack.recorded != change.elected:
         return
     acks = change.acks if ack.epoch == change.epoch else change.rounds.get(ack.epoch)
@@ -278,12 +278,12 @@ def _vote(core: Core, proposer: NodeId, epoch: int, theirs: VoterList) -> bool:
 def _has_switched(core: Core) -> bool:
     """Whether this node has no lease that rests on an earlier list. It gives one up once the present voters back it."""
     if core.needs_lease and core.now < backed_until(core):
-        core.leases.limit(-inf)
+        core.as_primary.leases.limit(-inf)
         core.health.assess_at(core.now)
-    leads_until = 0.0 if core.backing.is_granted else core.backing.until
-    return not core.needs_lease or core.now >= max(core.leases.granted_until, leads_until)
+    leads_until = 0.0 if core.as_primary.backing.is_granted else core.as_primary.backing.until
+    return not core.needs_lease or core.now >= max(core.as_primary.leases.granted_until, leads_until)
 
 
 def abandon_change(core: Core) -> None:
     """Stop changing the voters."""
-    core.change = None
+    core.as_id.change = None

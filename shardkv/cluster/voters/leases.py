@@ -38,7 +38,7 @@ _NEVER = float("inf")
 
 def renew_lease(core: Core) -> None:
     """Ask the voters for a lease if that is due."""
-    leases, view = core.leases, core.view
+    leases, view = core.as_primary.leases, core.view
     if not view.voter_list.ids or not core.needs_lease or core.comparison.pending:
         leases.since = leases.due = _NEVER
         leases.held.clear()
@@ -51,7 +51,7 @@ def renew_lease(core: Core) -> None:
     _back_myself(core)
     request = LeaseRequest(core.header, core.now, core.settings.node_timeout)
     # The SyncRequest of a leader asks for the lease too.
-    is_leader = core.leadership.recorded and core.now < backed_until(core)
+    is_leader = core.as_primary.leadership.recorded and core.now < backed_until(core)
     for voter in () if is_leader else view.voter_list.ids:
         core.send_to(voter, request)
     leases.due = next_attempt(core, leases.since)
@@ -60,19 +60,21 @@ def renew_lease(core: Core) -> None:
 
 def renew_lease_now(core: Core) -> None:
     """Have the next ``renew_lease`` ask the voters, however recently it has."""
-    core.leases.due = core.now
+    core.as_primary.leases.due = core.now
 
 
 def repeat_lease_request(core: Core, voter: Peer) -> None:
     """Ask a voter again on a new link, because the last request may have been lost with the old one."""
-    if core.leases.since < _NEVER and voter.id in core.view.voter_list.ids:
+    if core.as_primary.leases.since < _NEVER and voter.id in core.view.voter_list.ids:
         core.send_to(voter.id, LeaseRequest(core.header, core.now, core.settings.node_timeout))
 
 
 def _await_renewal(core: Core) -> None:
     """A primary that has a lease asks only at the regular interval, however late the answers are."""
     if core.now < backed_until(core):
-        core.leases.due = on_beat(core, core.leases.asked_at + core.settings.node_timeout * RENEWAL)
+        core.as_primary.leases.due = on_beat(
+            core, core.as_primary.leases.asked_at + core.settings.node_timeout * RENEWAL
+        )
 
 
 def end_of_lease(core: Core, asked_at: float) -> float:
@@ -83,19 +85,19 @@ def end_of_lease(core: Core, asked_at: float) -> float:
 def _back_myself(core: Core) -> None:
     me = core.view.me
     if core.view.votes(me) and _grant(core, me, core.settings.node_timeout):
-        core.leases.held[me.id] = end_of_lease(core, core.now)
+        core.as_primary.leases.held[me.id] = end_of_lease(core, core.now)
         _check_health(core)
 
 
 def receive_lease_grant(core: Core, voter: Peer, grant: LeaseGrant) -> None:
     """Count a voter's grant."""
-    if core.leases.since <= grant.sent <= core.now:
+    if core.as_primary.leases.since <= grant.sent <= core.now:
         count_grant(core, voter.id, grant.sent + grant.seconds * (1 - DRIFT))
 
 
 def count_grant(core: Core, voter: NodeId, until: float) -> None:
     """A voter has promised to back this primary until that time."""
-    leases = core.leases
+    leases = core.as_primary.leases
     if leases.since == _NEVER:
         return
     leases.held[voter] = max(leases.held.get(voter, 0.0), until)
@@ -112,7 +114,7 @@ def _check_health(core: Core) -> None:
 
 def backed_until(core: Core) -> float:
     """Until when a majority of the present voters backs this primary."""
-    held, view = core.leases.held, core.view
+    held, view = core.as_primary.leases.held, core.view
     ends = sorted((held.get(voter, 0.0) for voter in view.voter_list.ids), reverse=True)
     return ends[view.quorum - 1]
 

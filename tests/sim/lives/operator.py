@@ -121,7 +121,7 @@ class Operator:
     def _replace(self, name):
         """Forget a failed node whose shard serves without it, and add another. It will return all the same."""
         world = self.world
-        if self._joining or any(world.machine(each)._core.change for each in world.up()):
+        if self._joining or any(world.machine(each)._core.as_id.change for each in world.up()):
             return
         voters = {voter for each in self.places for voter in world.last_view(each).voter_list.ids}
         for primary in sorted({each for key in world.keys for each in world.serving(key)}):
