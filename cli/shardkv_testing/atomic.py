@@ -61,14 +61,15 @@ class Turns:
         thread = thread_id()
         if self._thread == thread:
             raise OSError(errno.EBUSY, "the engine is busy with another request of this thread")
-        signals = _HeldSignals(self)
+        signals, is_main = _HeldSignals(self), in_main_thread()
         try:
-            signals.hold()
+            if is_main:  # no handler interrupts another thread
+                signals.hold()
             try:
                 _collector.pause(signals)
                 while not self._lock.acquire(False):
                     self._wait(signals)
-                if not signals.in_main_thread:
+                if not is_main:
                     return run_undisturbed(partial(self._run_here, work, arguments))
                 self._thread = thread
                 return work(*arguments)
@@ -180,7 +181,6 @@ class _HeldSignals:
     # Nearly all turns leave these as they are.
     ending = False  #: the work is done
     released = False
-    in_main_thread = True
     raised: BaseException | None = None
     _handlers: Mapping[int, Any] = {}
     _special_actions: tuple[tuple[int, object], ...] = ()  #: what a C library or ``siginterrupt`` has set
@@ -198,18 +198,10 @@ class _HeldSignals:
             handlers = {number: each for number, each in zip(_SIGNALS, everything, strict=True) if _runs_code(each)}
             _HeldSignals._known = everything, handlers
         self._handlers = handlers
-        if not handlers:
-            self.in_main_thread = in_main_thread()
         for number, handler in handlers.items():
             action = SignalAction()
             signal_action(number, None, action)
-            try:
-                replaced = _set_handler(number, self)
-            except ValueError as error:
-                if error.__traceback__ is not None and error.__traceback__.tb_next is not None:
-                    raise  # a handler has raised it
-                self.in_main_thread = False  # so no handler can interrupt it
-                return
+            replaced = _set_handler(number, self)
             if replaced is not handler:  # a handler has changed it since the look
                 self._handlers = {**self._handlers, number: replaced}
                 if not callable(replaced):

@@ -25,9 +25,9 @@ class SlotMap(NamedTuple):
     uses: Callable[[ClusterView, describe.Seen], object]
 
 
-SLOTS = SlotMap(  # Without the lambdas, ``describe`` would be imported now.
-    lambda view, seen, settings, tls: describe.slots_reply(view, seen, settings, tls),  # noqa: PLW0108
-    lambda view, seen: describe.readable_replicas(view, seen),  # noqa: PLW0108
+SLOTS = SlotMap(
+    lambda view, seen, settings, tls: describe.slots_reply(view, seen, settings, tls),  # noqa: PLW0108  # a late import
+    lambda view, seen: describe.readable_replicas(view, seen),  # noqa: PLW0108  # a late import
 )
 SHARDS = SlotMap(
     lambda view, seen, settings, tls: describe.shards_reply(view, seen, settings),
