@@ -60,7 +60,9 @@ class InitialState:
         try:
             if not (all(node.is_running() for node in self._nodes) and self._has_application()):
                 return False
-            if not all(node.can_be_emptied() for node in self._nodes):
+            if not (
+                any(node.is_primary for node in self._nodes) and all(node.can_be_emptied() for node in self._nodes)
+            ):
                 return False
             for node in self._nodes:
                 node.end_requests()

@@ -39,21 +39,33 @@ thread_id: Final = threads.get_ident
 sleep: Final = time.sleep
 system_calls: Final = built_in("nt" if sys.platform == "win32" else "posix")
 getpid: Final[Callable[[], int]] = system_calls.getpid
+#: The wait for an ended thread to leave the system is limited, because a later thread may have got its ID.
+_EXIT_POLLS: Final = 10_000
 
 
 def start_thread(work: Callable[..., object], *arguments: object) -> Callable[[], object]:
     """Start a thread that does not keep the process alive. Returns a function that waits for its end."""
     running = new_lock()
     running.acquire()
+    task = ""
 
     def run() -> None:
+        nonlocal task
         try:
+            task = f"/proc/self/task/{threads.get_native_id()}"
             work(*arguments)
         finally:
             running.release()
 
+    def join() -> None:
+        running.acquire()
+        for _ in range(_EXIT_POLLS):  # Linux still counts the thread for a moment, and so does the warning of a fork.
+            if not system_calls.access(task, 0):
+                break
+            sleep(0.0001)
+
     threads.start_new_thread(run, ())
-    return running.acquire
+    return join
 
 
 def blocking(sock: socket.socket) -> Socket:

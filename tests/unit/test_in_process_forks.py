@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import subprocess
 import sys
+import threading
 from unittest import mock
 
 import pytest
 import redis
+from shardkv_testing import unpatched
 
 import shardkv
 from tests.support.forks import in_fork
@@ -135,6 +137,15 @@ while len(sys._current_frames()) > 2:  # only a thread for the work of those tha
 """
     said = subprocess.check_output([sys.executable, "-c", code], text=True, timeout=120)
     assert said == "[1, 1, 1] [1, 2, 3]\n"
+
+
+def test_the_wait_for_a_thread_ends_even_if_its_id_stays_in_use(monkeypatch):
+    asked = []
+    monkeypatch.setattr(unpatched, "_EXIT_POLLS", 3)
+    monkeypatch.setattr(unpatched.system_calls, "access", lambda task, _: asked.append(task) or True)
+    tasks = []
+    unpatched.start_thread(lambda: tasks.append(f"/proc/self/task/{threading.get_native_id()}"))()
+    assert asked.count(tasks[0]) == 3
 
 
 def test_a_patched_process_id_is_no_fork(client):
