@@ -42,41 +42,66 @@ def test_it(number):
     assert client.hgetall("h") == {{b"name": b"ada"}}
     assert client.delete("a", "h") == 2
 """
-#: The rows, with their goals in milliseconds. None: what fakeredis takes.
+_LOCKS: Final = """
+import pytest, {library}
+@pytest.fixture
+def client():
+    return {client}
+@pytest.mark.parametrize("number", range(500))
+def test_it({used}, number):
+    with {used}.lock("lock", timeout=5):
+        assert {used}.incr("a") == 1
+"""
+_ONE_SET: Final = "import {library}; {client}.set('a', 1)"
+#: The rows, each with its goal in milliseconds or its goal as a multiple of what fakeredis takes.
 _GOALS: Final = {
-    "the first test: import, client, SET": 300,
-    "a new client": 1,
-    "a new client and its first SET": None,
-    "pytest, 1,000 tests: new client, 5 commands": None,
+    "the first test: import, client, SET": (300, None),
+    "a new client": (1, None),
+    "a new client and its first SET": (None, 1),
+    "pytest, 1,000 tests: new client, 5 commands": (None, 1),
+    "pytest, 500 tests that each take a lock": (None, 1),
+    "pytest, 500 tests that each take a lock on a new client": (None, 1),
+    "a new process that sends one SET": (None, 1.5),
 }
 
 
-def _pytest(folder: Path, tests: str) -> float:
-    """The CPU time of a run."""
-    (folder / "test_it.py").write_text(tests)
+def _python(folder: Path, *words: str) -> float:
+    """The CPU time of a process. All bytecode is cached in the folder, as pip does it in an installation."""
+    environment = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTHONPYCACHEPREFIX": str(folder / "bytecode")}
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
-    command = [sys.executable, "-B", "-m", "pytest", "-q", "-p", "shardkv"]
-    subprocess.run(command, cwd=folder, env={"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}, capture_output=True, check=True)
+    subprocess.run([sys.executable, *words], cwd=folder, env=environment, capture_output=True, check=True)
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
     return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
 
-def _costs(library: str) -> list[float]:
-    names = {"library": library, "client": _CLIENTS[library]}
-    # Writes the bytecode, as pip does for a wheel.
-    subprocess.run([sys.executable, "-E", "-c", "import {library}; {client}.ping()".format(**names)], check=True)
-    with tempfile.TemporaryDirectory() as scratch:
-        folder = Path(scratch)
-        (folder / "conftest.py").write_text(_CONFTEST)
-        _pytest(folder, _COSTS.format(**names))
-        return [*map(float, (folder / "costs").read_text().split()), _pytest(folder, _SUITE.format(**names))]
+def _pytest(folder: Path, library: str, name: str, tests: str, fixture: str = "client") -> float:
+    file = folder / f"test_{name}_on_{library}.py"
+    file.write_text(tests.format(library=library, client=_CLIENTS[library], used=fixture))
+    return _python(folder, "-m", "pytest", "-q", "-p", "shardkv", file.name)
+
+
+def _costs(folder: Path, library: str) -> list[float]:
+    """The seconds of each row."""
+    _pytest(folder, library, "costs", _COSTS)
+    return [
+        *map(float, (folder / "costs").read_text().split()),
+        _pytest(folder, library, "commands", _SUITE),
+        _pytest(folder, library, "fixture", _LOCKS, "shardkv" if library == "shardkv" else "client"),
+        _pytest(folder, library, "locks", _LOCKS),
+        _python(folder, "-c", _ONE_SET.format(library=library, client=_CLIENTS[library])),
+    ]
 
 
 def figures(plan: Plan) -> Iterator[Figure]:
     """Of each figure the best round counts."""
-    runs = [[_costs(library) for library in _CLIENTS] for _ in range(plan.rounds)]
-    for row, (what, most) in enumerate(_GOALS.items()):
+    with tempfile.TemporaryDirectory() as scratch:
+        folder = Path(scratch)
+        (folder / "conftest.py").write_text(_CONFTEST)
+        for library in _CLIENTS:  # this writes the bytecode
+            _pytest(folder, library, "locks", _LOCKS.replace("500", "1"))
+        runs = [[_costs(folder, library) for library in _CLIENTS] for _ in range(plan.rounds)]
+    for row, (what, (most, ratio)) in enumerate(_GOALS.items()):
         ours, theirs = (1000 * min(run[side][row] for run in runs) for side in (0, 1))
-        yield Figure(f"{what}, beside fakeredis", "ms", ours, theirs, None if most else 1)
+        yield Figure(f"{what}, beside fakeredis", "ms", ours, theirs, ratio)
         if most:
             yield Figure(what, "ms", ours, most=most)
