@@ -7,7 +7,7 @@ from shardkv_cli.client import Reply
 from shardkv_cli.exits import Failure
 from shardkv_cli.live.changes import LIBRARIES, Cutter, UnsupportedChange
 from shardkv_cli.live.definitions import batches_of
-from shardkv_cli.live.sending import agrees, batch_of, with_replace
+from shardkv_cli.live.sending import agrees, batch_of
 
 from shardkv.errors import ReplyError
 from shardkv.resp.request_bytes import pack_request
@@ -32,20 +32,11 @@ def test_a_change_is_sound_if_its_keys_were_there(line: str, replies: list[Reply
     assert not agrees(batch_of(change), Failure("gone"))
 
 
-@pytest.mark.parametrize(
-    ("line", "sent"),
-    [
-        ("FUNCTION LOAD code", "FUNCTION LOAD REPLACE code"),
-        ("function load replace code", "function load replace code"),
-        ("FUNCTION RESTORE dump", "FUNCTION RESTORE dump REPLACE"),
-        ("FUNCTION RESTORE dump APPEND", "FUNCTION RESTORE dump REPLACE"),
-        ("FUNCTION RESTORE dump flush", "FUNCTION RESTORE dump flush"),
-        ("FUNCTION DELETE lib", "FUNCTION DELETE lib"),
-    ],
-)
-def test_functions_may_be_sent_twice(line: str, sent: str) -> None:
+@pytest.mark.parametrize("words", [[b"FUNCTION", b"LOAD"], [b"function", b"load", b"replace"]])
+def test_functions_may_be_sent_twice(words: list[bytes]) -> None:
     """As after an import that was interrupted."""
-    assert with_replace(line.encode().split()) == sent.encode().split()
+    (parcel,) = batches_of((0, [*words, code := b"#!lua name=lib\n"]))
+    assert parcel.steps == [(0, [b"FUNCTION", b"LOAD", b"REPLACE", code])]
 
 
 @pytest.mark.parametrize("line", ["#!lua name=lib", "#!js NAME=lib", '#!lua "name=lib"'])

@@ -10,7 +10,6 @@ from shardkv.persist.rdb.libraries import read_libraries
 from shardkv.values.corruption import Malformed
 
 from .changes import INDEXES, LIBRARIES, Change, Step, Treatment, UnsupportedChange
-from .sending import with_replace
 from .servers import RequestBatch
 
 _DROPS = (b"FT._DROPINDEXIFX", b"FT._DROPIFX")
@@ -67,7 +66,7 @@ def _libraries_in(payload: bytes) -> list[bytes]:
 
 def _loading(codes: Iterable[bytes]) -> list[RequestBatch]:
     return [
-        RequestBatch(None, [(0, with_replace([b"FUNCTION", b"LOAD", code]))], names=[(LIBRARIES, _name_of(code))])
+        RequestBatch(None, [(0, [b"FUNCTION", b"LOAD", b"REPLACE", code])], names=[(LIBRARIES, _name_of(code))])
         for code in codes
     ]
 

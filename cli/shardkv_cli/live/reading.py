@@ -138,11 +138,6 @@ def _with_built_in_types() -> Config:
     return config
 
 
-def digest_of(payload: bytes) -> bytes:
-    """The DEBUG DIGEST-VALUE of a value without expiry. Raises Failure for one that cannot be read here."""
-    return digest_value(_NOWHERE, b"", decoded(payload))
-
-
 def decoded(payload: bytes) -> Any:
     """The value in a payload. Raises Failure."""
     body = unsealed(payload)

@@ -70,16 +70,6 @@ def agrees(parcel: RequestBatch, answer: Answer) -> bool:
     return True
 
 
-def with_replace(words: list[bytes]) -> list[bytes]:
-    """Make a FUNCTION request idempotent by replacing existing libraries."""
-    match [word.upper() for word in words[1:]]:
-        case [b"LOAD", first, *_] if first != b"REPLACE":
-            return [*words[:2], b"REPLACE", *words[2:]]
-        case [b"RESTORE", _, *policy] if policy != [b"FLUSH"]:
-            return [*words[:3], b"REPLACE"]
-    return words
-
-
 def writing(name: Name, value: Value | None) -> Step:
     """The request that sets a key to this value, or deletes it."""
     database, key = name

@@ -303,8 +303,6 @@ class ShardImporter:
 
     def _is_known(self, change: Change) -> bool:
         """Whether a change's keys are up to date on the target, and all on one node."""
-        if self._target.was_disconnected:
-            return False
         for name in change.names:
             if name in self._doubts or not self._is_in_scope(name):
                 return False

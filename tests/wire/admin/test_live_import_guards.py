@@ -52,6 +52,13 @@ def once_caught_up(monkeypatch: pytest.MonkeyPatch, action: Callable[[], object]
     monkeypatch.setattr(Following, "_verify", later)
 
 
+async def forwarded(following: Following, source: Server, script: str) -> None:
+    """Write to the source, and wait until the target has the change."""
+    send(source, script)
+    offset = int(parse_info(ask(source, "INFO").decode())["master_repl_offset"])
+    await until("the target has the change", partial(following._gauges[0].carrier.has, offset))
+
+
 def libraries(server: Server) -> set[bytes]:
     return {entry[1] for entry in ask(server, "FUNCTION", "LIST")}
 
@@ -203,9 +210,7 @@ def test_a_run_that_ends_records_the_results_of_its_last_changes(
     """A command such as TOPK.ADD can have another result on each server. That is no client's write."""
 
     async def end_without_comparing(following: Following) -> None:
-        send(old, "INCR counter")
-        offset = int(parse_info(ask(old, "INFO").decode())["master_repl_offset"])
-        await until("the target has the change", partial(following._gauges[0].carrier.has, offset))
+        await forwarded(following, old, "INCR counter")
         send(new, "SET counter 7")
 
     send(old, "SET counter 1")
@@ -443,9 +448,15 @@ def test_an_index_of_the_target_gets_the_sources_synonyms_and_is_never_dropped(
 def test_what_a_compaction_rule_writes_counts_as_imported(
     old: Server, new: Server, run: Import, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    verify = Following._verify
+
+    async def later(following: Following) -> None:
+        await forwarded(following, old, "TS.ADD raw 1 5; TS.ADD raw 20 5")
+        send(old, "DEL raw sums")
+        await verify(following)
+
     send(old, "SET a 1; TS.CREATE raw; TS.CREATE sums; TS.CREATERULE raw sums AGGREGATION sum 10")
-    once_caught_up(monkeypatch, lambda: send(old, "TS.ADD raw 1 5; TS.ADD raw 20 5"))
-    succeeds(run("--wait"))
-    send(old, "DEL raw sums")
+    monkeypatch.setattr(rounds, "REST_SECONDS", 10**6)
+    monkeypatch.setattr(Following, "_verify", later)
     succeeds(run("--wait"))
     assert ask(new, "KEYS", "*") == [b"a"]

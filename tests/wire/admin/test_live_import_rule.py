@@ -23,7 +23,8 @@ from tests.wire.admin.test_live_import_refusals import bring
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
 #: For each type, the requests that write the new number N to the key K, and those that show its value. Creating a key
-#: that exists fails, and does no harm. The reply of a request that begins with ! is left out.
+#: that exists fails, and does no harm. A request that begins with ! changes how the value is stored, so only the
+#: target gets it.
 TYPES = {
     "string": ("SET K N", "GET K"),
     "expiring": ("SET K 1 PXAT T", "GET K"),
@@ -57,16 +58,20 @@ def requests(script: str, key: str, number: int = 0) -> list[list[str]]:
     ]
 
 
-def data_of(server: Server) -> Data:
-    """Reading includes the requests that change how a value is stored."""
+def data_of(server: Server, *, is_source: bool = False) -> Data:
     with server.client() as client:
         found: Data = {(LIBRARY, each[1].decode()): each[-1] for each in client.must("FUNCTION", "LIST", "WITHCODE")}
         for database in range(2):
             client.must("SELECT", database)
             for key in map(bytes.decode, client.must("KEYS", "*")):
                 script = TYPES[key.partition(":")[0]][1]
-                replies = [client.must(*words) for words in requests(script, key)]
-                found[database, key] = replies[script.startswith("!") :], client.must("PEXPIRETIME", key)
+                batch, skipped = requests(script, key), script.startswith("!")
+                if skipped and not is_source:
+                    client.must(*batch[0])
+                found[database, key] = (
+                    [client.must(*words) for words in batch[skipped:]],
+                    client.must("PEXPIRETIME", key),
+                )
     return found
 
 
@@ -170,13 +175,13 @@ class History:
         print("killed a run")
 
     def run(self, source: Source) -> None:
-        wanted, there = data_of(source.server), data_of(self.target)
+        wanted, there = data_of(source.server, is_source=True), data_of(self.target)
         conflicts = self.conflicts(source, wanted, there)
         is_other_source = source.caught_up and source.ids.isdisjoint(ids_of(source.server))
         lost = (source.left.keys() & there.keys()) - wanted.keys() if is_other_source else set()
         if not (conflicts or lost) and self.dice.random() < 0.2:
             self.kill_a_run(source, wanted, there)
-            wanted = data_of(source.server)
+            wanted = data_of(source.server, is_source=True)
         replaces, cuts_over = self.dice.random() < 0.3, self.dice.random() < 0.1
         options = [*(["--hold", "600"] if cuts_over else ["--wait"]), *["--replace"] * replaces]
         result = bring(source.server, self.target, source.folder, "--yes", *options)
