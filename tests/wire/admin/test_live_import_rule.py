@@ -28,7 +28,7 @@ pytestmark = [pytest.mark.wire, pytest.mark.extended]
 TYPES = {
     "string": ("SET K N", "GET K"),
     "expiring": ("SET K 1 PXAT T", "GET K"),
-    "hash": ("HSET K N 1; HPEXPIREAT K T FIELDS 1 N; HSET K last N", "HLEN K; HGET K last"),
+    "hash": ("HSET K N 1; HPEXPIREAT K T FIELDS 1 N; HSET K last N", "HKEYS K; HGET K last"),
     "list": ("RPUSH K N", "LRANGE K 0 -1"),
     "set": ("SADD K N", "SORT_RO K"),
     "zset": ("ZADD K N N", "ZRANGE K 0 -1"),
@@ -40,9 +40,12 @@ TYPES = {
     "vectors": ("VADD K VALUES 2 N 1 eN", "VRANGE K - + 1000"),
     "bloom": ("BF.ADD K N", "DUMP K"),
     "cuckoo": ("CF.ADD K N", "DUMP K"),
-    "sketch": ("CMS.INITBYDIM K 50 3; CMS.INCRBY K item N", "CMS.QUERY K item"),
-    "top": ("TOPK.RESERVE K 3; TOPK.INCRBY K item N", "TOPK.LIST K WITHCOUNT"),
-    "digest": ("TDIGEST.CREATE K; TDIGEST.ADD K N", "!TDIGEST.QUANTILE K 0.5; TDIGEST.MIN K; TDIGEST.MAX K"),
+    "sketch": ("CMS.INITBYDIM K N 3; CMS.INCRBY K item N", "CMS.INFO K; CMS.QUERY K item"),
+    "top": ("TOPK.RESERVE K N; TOPK.INCRBY K item N", "TOPK.INFO K; TOPK.LIST K WITHCOUNT"),
+    "digest": (
+        "TDIGEST.CREATE K; TDIGEST.ADD K N",
+        "!TDIGEST.QUANTILE K 0.5; TDIGEST.MIN K; TDIGEST.MAX K; TDIGEST.RANK K 1e9",
+    ),
 }
 LIBRARY = -1
 #: A database or LIBRARY, and a name.
@@ -68,10 +71,10 @@ def data_of(server: Server, *, is_source: bool = False) -> Data:
                 batch, skipped = requests(script, key), script.startswith("!")
                 if skipped and not is_source:
                     client.must(*batch[0])
-                found[database, key] = (
-                    [client.must(*words) for words in batch[skipped:]],
-                    client.must("PEXPIRETIME", key),
-                )
+                replies = [client.must(*words) for words in batch[skipped:]]
+                if script.startswith("HKEYS"):
+                    replies[0].sort()
+                found[database, key] = replies, client.must("PEXPIRETIME", key)
     return found
 
 
