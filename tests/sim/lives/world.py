@@ -12,7 +12,6 @@ from random import Random
 from shardkv.cluster.bus.messages import needs_current_offset
 from shardkv.cluster.effects import CountKeys, Fetch, Follow
 from shardkv.cluster.events import Received
-from shardkv.cluster.leases.confirmation import why_unconfirmed
 from shardkv.cluster.leases.write_lease import leased_until
 from shardkv.cluster.orders import AddSlots, Replicate, SetConfigEpoch
 from shardkv.cluster.topology.nodes import SLOTS, bitmap_of, slots_of
@@ -224,12 +223,7 @@ class LivingWorld(MigratingWorld):
         """A replica falls out of its primary's backlog. The end of the snapshot arrives after this time, or just as the
         replica votes or asks for votes, whatever has happened to the primary by then."""
         host, primary = self.hosts[name], self.hosts.get(self.stores[name].linked)
-        if (
-            host.machine
-            and primary
-            and primary.machine
-            and not why_unconfirmed(primary.machine._core, self.now + primary.skew)
-        ):
+        if host.machine and primary and primary.gives_sync(self.now, replaces_data=True):
             self.no_stream_until[name] = self.now + seconds
             self._snapshots[name] = host.machine, self.stores[primary.name].state
             self.after(seconds - STEP, self._receive_snapshot, host)
