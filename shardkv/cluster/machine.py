@@ -74,7 +74,7 @@ from .events import (
     Strayed,
     Tick,
 )
-from .failover.copies import has_data_of_another_shard, may_ask_for_sync, why_give_no_sync, why_keep_copy
+from .failover.copies import are_of_another_shard, may_ask_for_sync, why_give_no_sync, why_keep_copy, why_no_copy
 from .failover.manual_failover import confirm_pause, reset_manual_failover, time_out
 from .failover.position import Position
 from .leases.confirmation import why_unconfirmed
@@ -289,8 +289,13 @@ class ClusterMachine:
 
     @property
     def has_data_of_another_shard(self) -> bool:
-        """Whether this replica's data are no copy of its primary's."""
-        return has_data_of_another_shard(self._core)
+        """Whether this is a replica that has changed its shard, and has not had a full sync since."""
+        return self.view.me.is_replica and are_of_another_shard(self._core, self._core.data)
+
+    @property
+    def why_no_copy(self) -> str:
+        """Why this is a replica without a whole copy of its shard, or an empty string (``copies.py``)."""
+        return why_no_copy(self._core) if self.view.me.is_replica else ""
 
     @property
     def has_rolled_back_primary(self) -> bool:
@@ -417,8 +422,7 @@ class ClusterMachine:
         if core.data.copy_id not in ("", event.copy_id):
             end_copy(core)
         was_readable = (core.position.loading, bool(core.data.offset))
-        states = filter(None, (event.slot_state, core.succession.state))
-        is_foreign = core.view.me.is_replica and any(not state.is_of(core.view.me.shard_id) for state in states)
+        is_foreign = core.view.me.is_replica and are_of_another_shard(core, event)
         event = core.record_progress(event, is_from_other_shard=is_foreign)
         if core.view.me.is_replica:
             core.as_replica.staleness.record_progress(core.now, event)

@@ -282,7 +282,9 @@ class DurableWorld(Cluster):
         there = len(store.log)
         if store.linked != primary.name:
             is_full_sync = not (store.whole or there) or source.log[:there] != store.log
-            if (host.name, primary.name) in self.cuts or not host.may_sync(primary, self.now, replaces_data=is_full_sync):
+            if (host.name, primary.name) in self.cuts or not host.may_sync(
+                primary, self.now, replaces_data=is_full_sync
+            ):
                 return
             if is_full_sync:
                 store.linked = primary.name if self._begin_full_sync(host, source.state) else ""

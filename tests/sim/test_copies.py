@@ -9,7 +9,7 @@ import pytest
 
 from shardkv.cluster import machine, message_handling
 from shardkv.cluster.admin import administration
-from shardkv.cluster.failover import comparison
+from shardkv.cluster.failover import comparison, manual_failover
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.membership import rollbacks
 from shardkv.cluster.orders import (
@@ -169,6 +169,18 @@ def a_voter_has_its_disk_from_before_it_joined(seed):
     _elect_without_the_primary(world, lambda: world.roll_back("n2", world.installed["n2"]))
 
 
+def a_replica_with_the_data_of_another_shard_is_told_to_take_over(seed):
+    world = World(seed, nodes=4, shards=2, replicas=1, quorum=False, allow_replica_migration=False)
+    value = world.acknowledge_a_write()
+    world.partition(["n3"], ["n0"])
+    world.order("n3", Replicate(world.id("n0"), empty=True))
+    world.order("n3", Failover(takeover=True))
+    world.heal()
+    world.wait(3 * NODE_TIMEOUT)
+    world.await_service()
+    assert value in world.final(0)
+
+
 def _restart_without_a_position(seed, *, is_restored):
     world = World(seed, quorum=False)
     earlier = world.snapshot("n0")
@@ -315,6 +327,7 @@ RULES = {
     a_candidate_discards_its_copy: (machine, "end_copy", None),
     a_snapshot_arrives_just_after_the_election: (machine, "why_keep_copy", ""),
     a_snapshot_of_an_earlier_term_arrives: (machine, "why_keep_copy", ""),
+    a_replica_with_the_data_of_another_shard_is_told_to_take_over: (manual_failover, "why_no_copy", ""),
     a_voter_is_reset: (administration, "keep_records", None),
     a_voter_is_reset_twice_and_restarts: (administration, "keep_records", None),
     a_voter_is_reset_and_meets_a_node_with_an_older_voter_list: (message_handling, "resume_voting", None),
@@ -352,6 +365,25 @@ def test_a_replica_cannot_be_forced_to_take_over_in_the_middle_of_a_full_sync(se
     world.order("n1", Failover(force=True))
     world.wait(2)
     assert world.serving(0) == ["n0"]
+
+
+@pytest.mark.parametrize("harmless", ["its sync has ended", "its primary is given up", "the shard is empty"])
+def test_a_takeover_that_erases_no_copy_is_accepted(seed, harmless):
+    world = World(seed, quorum=False)
+    world.acknowledge_a_write()
+    world.full_sync_seconds = 3
+    assert world._begin_full_sync(world.hosts["n1"], world.stores["n0"].state)
+    assert "CLUSTER GIVEUP" in world.order("n1", Failover(takeover=True)).text
+    if harmless == "its sync has ended":
+        world.wait(5)
+    elif harmless == "the shard is empty":
+        world.reported["n0"] = {"keys": 0}
+        world.wait(NODE_TIMEOUT)
+        assert world.machine("n1").why_no_copy
+    else:
+        world.crash("n0", "n2")
+        assert world.order("n1", GiveUpNode(world.id("n0"))) == OK
+    assert world.order("n1", Failover(takeover=True)) == OK
 
 
 def test_a_new_copy_id_ends_the_term_and_the_won_comparison_of_the_old_copy(seed):

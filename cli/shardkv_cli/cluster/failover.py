@@ -137,8 +137,9 @@ def failover(
         successor = run(lambda: best_replica(seen, named, access)) if named.line.is_primary else named
         old = next((head for head in seen.nodes if head.line.id == successor.line.primary), None)
         line = f"{successor.address} takes the place of {old.address if old is not None else 'its primary'}"
-        if successor.has_data_of_another_shard and (force or takeover):
-            raise Unchanged(f"{successor.address} cannot take over: it still has the data of another shard")
+        if not successor.has_copy and (force or takeover):
+            reason = successor.no_copy_because or "it still has the data of another shard"
+            raise Unchanged(f"{successor.address} cannot take over: {reason}", hint="see check")
         if not takeover:
             run(lambda: require_electable(seen, successor, access, force=force))
         if dry_run:

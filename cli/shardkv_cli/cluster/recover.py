@@ -40,7 +40,7 @@ from .members import forget_everywhere, give_up_everywhere, move_replicas, reass
 from .migration.mover import Mover
 from .migration.plan import slots_of
 from .plan import FEWEST_VOTERS
-from .recovery_plan import obstacles, plan_shards, require_named
+from .recovery_plan import next_takeover, obstacles, plan_shards, require_named
 from .remedies import absent_nodes, has_lost_most_voters
 from .survey import Survey, survey
 from .voters import best_voters, change_voters
@@ -74,7 +74,7 @@ class Recovery:
 
     async def _take_steps(self, seen: Survey) -> Survey:
         await give_up_everywhere(seen, absent_nodes(seen), self._access)
-        while heir := next((each.best for each in plan_shards(seen) if each.best not in (None, each.primary)), None):
+        while heir := next_takeover(seen):
             try:
                 await promote_replica(heir, self._access, "TAKEOVER")
             except Refused as refused:

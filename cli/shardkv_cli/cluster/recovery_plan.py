@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
 from ..exits import Unchanged
-from .copies import heirs_of, is_ahead
+from .copies import heirs_of, is_ahead, running_replicas
 from .remedies import absent_nodes, host_name
 from .risks import voters_of
 from .survey import NodeReport, Survey
@@ -39,6 +39,15 @@ class ShardPlan:
 def plan_shards(seen: Survey) -> list[ShardPlan]:
     """The plan for each shard that has slots."""
     return [ShardPlan(node, _best_copy(seen, node)) for node in seen.nodes if node.line.slots]
+
+
+def next_takeover(seen: Survey) -> NodeReport | None:
+    """The next replica that must become a primary. If no shard has a copy left, that is any replica of a lost primary,
+    because some node has to take the slots."""
+    shards = plan_shards(seen)
+    if any(shard.best for shard in shards):
+        return next((shard.best for shard in shards if shard.best not in (None, shard.primary)), None)
+    return next((replica for shard in shards for replica in running_replicas(seen, shard.primary)), None)
 
 
 def _best_copy(seen: Survey, primary: NodeReport) -> NodeReport | None:

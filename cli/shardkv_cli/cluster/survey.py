@@ -106,6 +106,7 @@ class NodeReport:
     refuses_full_sync: bool = False
     is_replaced: bool = False  #: it is a primary that knows of its successor, but cannot follow it
     replaced_data: tuple[str, ...] = ()  #: the folders in its ``dir`` with its files from before a full sync
+    no_copy_because: str = ""  #: why it is a replica without a whole copy of its shard; since 0.11.0
     # For all versions:
     sign_of_life: SignOfLife | None = None  #: if it has a ``failure``
     is_address_taken: bool = False  #: another node answers at its address now
@@ -146,7 +147,7 @@ class NodeReport:
     @property
     def has_copy(self) -> bool:
         """Whether this replica's data are a copy of its shard, by its own word."""
-        return not self.has_data_of_another_shard
+        return not (self.no_copy_because or self.has_data_of_another_shard)
 
     @property
     def is_live(self) -> bool:
@@ -309,6 +310,7 @@ async def survey(address: Address, access: Access) -> Survey:
                     given_up=frozenset(_listed(facts, "shardkv_given_up_nodes")),
                     has_rolled_back_primary="shardkv_primary_rolled_back" in facts,
                     has_data_of_another_shard="shardkv_data_of_another_shard" in facts,
+                    no_copy_because=facts.get("shardkv_no_copy_because", ""),
                     refuses_full_sync="shardkv_refuses_full_sync" in facts,
                     nodes_conf_error=facts.get("shardkv_nodes_conf_error", ""),
                     is_replaced="shardkv_replaced_primary" in facts,

@@ -26,6 +26,7 @@ from ..quorum.leading import ask_acceptors
 from ..retries import next_attempt
 from ..timing import INSIST, QUICK_ANSWER, SILENCE, TAKEOVER_PATIENCE
 from ..topology.nodes import FAIL, FAILING, NOFAILOVER, NodeId
+from .copies import are_of_another_shard
 from .position import Position
 from .resignation import ask_member_to_take_over
 from .state import Comparison
@@ -164,11 +165,8 @@ def _has_reloaded(core: Core, peer: Peer, copy_id: str) -> bool:
 
 
 def _has_keys(core: Core) -> bool:
-    """Whether this node has keys that count in its shard. Its disk may still have those of its former shard. Keys from
-    another cluster do count, because the operator has put them there."""
-    state, view = core.data.slot_state, core.view
-    is_from_other_shard = state is not None and not state.is_of(view.me.shard_id) and state.primary in view.nodes
-    return bool(core.data.keys) and not is_from_other_shard
+    """Whether this node has keys that count in its shard. Its disk may still have those of its former shard."""
+    return bool(core.data.keys) and not are_of_another_shard(core, core.data)
 
 
 def _has_nothing(core: Core) -> bool:

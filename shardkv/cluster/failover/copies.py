@@ -1,4 +1,4 @@
-"""The rules about a node's copy of its shard: whether it may stand for election, give a full sync, or take one.
+"""The rules about a node's copy of its shard: whether its data are one, and whether it may give or take a full sync.
 
 The node and the simulators ask only the functions here.
 
@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from ..events import Progress
 from ..leases.confirmation import why_unconfirmed
 from ..migration.slot_state import SlotState
 from ..quorum.leading import leads
@@ -22,19 +23,36 @@ if TYPE_CHECKING:
     from ..core import Core
 
 
-def has_data_of_another_shard(core: Core) -> bool:
-    """Whether this node is a replica that has changed its shard, and has not had a full sync since."""
-    state = core.data.slot_state
-    return core.view.me.is_replica and state is not None and not state.is_of(core.view.me.shard_id)
+def are_of_another_shard(core: Core, data: Progress) -> bool:
+    """Whether a node has changed its shard, and has not had a full sync since.
+
+    A replica learns of a slot state before its next ``Progress``. On a primary, keys from another cluster do not count,
+    because the operator has put them there.
+    """
+    view = core.view
+    if view.me.is_replica:
+        states = [data.slot_state, core.succession.state]
+    else:
+        states = [data.slot_state] if data.slot_state and data.slot_state.primary in view.nodes else []
+    return any(state is not None and not state.is_of(view.me.shard_id) for state in states)
 
 
-def why_not_stand(core: Core) -> str:
-    """Return why this replica's data must not become its shard's, or an empty string if they may."""
+def why_no_copy(core: Core) -> str:
+    """Return why this replica's data are no whole copy of its shard, or an empty string if they are one, however old.
+    Without one it serves no reads, and cannot become the primary."""
     if core.data.is_discarded:
-        return "a full sync has discarded my data, and has not ended."
-    if has_data_of_another_shard(core):
-        return "my data are those of another shard until a full sync has ended."
+        return "a full sync has discarded its data, and has not ended"
+    if are_of_another_shard(core, core.data):
+        return "its data are those of another shard until a full sync has ended"
     return ""
+
+
+def is_shard_empty(core: Core) -> bool:
+    """Whether this replica's primary has said that it has no keys."""
+    primary = core.peers.get(core.view.me.primary or "")
+    if primary is None or not primary.arrivals.last:
+        return False
+    return not (primary.announced.keys or (primary.announced.position and primary.announced.position.loading))
 
 
 def why_give_no_sync(core: Core, now: float, *, replaces_data: bool) -> str:

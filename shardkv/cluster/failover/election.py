@@ -46,7 +46,7 @@ from ..topology.nodes import FAIL, FAILING, MASTER, NOFAILOVER, Leader, Node, No
 from ..voters.acceptors import acceptors
 from ..voters.ballots import ballot_refusal, cast_vote, open_vote
 from ..voters.leases import renew_lease_now
-from .copies import why_not_stand
+from .copies import why_no_copy
 from .state import Candidacy
 from .tail import wait_for_tail
 
@@ -118,8 +118,8 @@ def _needs_failover(core: Core, me: Node, primary: Node) -> bool:
         return False
     if not primary.slots and core.has_older_electors(me.shard_id):
         return False
-    if reason := why_not_stand(core):
-        _complain(core, reason)
+    if reason := why_no_copy(core):
+        _complain(core, f"this node has no copy of its shard, because {reason}.")
         return False
     if may_stand(core):
         return True

@@ -24,6 +24,7 @@ from ..quorum.selection import usable
 from ..timing import ELECTION_ROUND, INSIST, PAUSE_LIFE, SILENCE, STILL_PAUSED
 from ..topology.nodes import FAIL, NOFAILOVER, NodeId
 from ..voters.changes import drop_lost_voters
+from .copies import is_shard_empty, why_no_copy
 from .election import become_primary
 
 if TYPE_CHECKING:
@@ -41,6 +42,12 @@ def fail_over(core: Core, order: Failover) -> Reply:
     link = core.peers[primary.id].links.outbound
     if (primary.flags & FAIL or link is None) and not order.force and not order.takeover:
         raise ReplyError("ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")
+    has_keys_to_lose = primary.id not in core.view.given_up and not is_shard_empty(core)
+    if order.takeover and has_keys_to_lose and (reason := why_no_copy(core)):
+        raise ReplyError(
+            f"ERR This replica would erase all keys of its shard, because {reason}. If no other copy is left, use "
+            "shardkv-admin recover, or send CLUSTER GIVEUP for its primary first"
+        )
     reset_manual_failover(core)
     core.manual.until = core.now + core.settings.manual_failover_timeout
     if order.takeover:

@@ -268,6 +268,7 @@ def _stale_files(ctx: Context, machine: ClusterMachine) -> Fields:
     fields: dict[str, str | int] = {
         "shardkv_data_of_another_shard": int(machine.has_data_of_another_shard),
         "shardkv_given_up_nodes": ",".join(sorted(view.given_up)),
+        "shardkv_no_copy_because": machine.why_no_copy.replace(",", ""),
         "shardkv_nodes_conf_error": ctx.readiness.nodes_conf_error,
         "shardkv_primary_rolled_back": int(machine.has_rolled_back_primary),
         "shardkv_refuses_full_sync": int(bool(replication.sync_refusal)),
