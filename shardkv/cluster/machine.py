@@ -74,7 +74,14 @@ from .events import (
     Strayed,
     Tick,
 )
-from .failover.copies import are_of_another_shard, may_ask_for_sync, why_give_no_sync, why_keep_copy, why_no_copy
+from .failover.copies import (
+    are_of_another_shard,
+    may_ask_for_sync,
+    tend_readable_slots,
+    why_give_no_sync,
+    why_keep_copy,
+    why_no_copy,
+)
 from .failover.manual_failover import confirm_pause, reset_manual_failover, time_out
 from .failover.position import Position
 from .leases.confirmation import why_unconfirmed
@@ -111,7 +118,7 @@ if TYPE_CHECKING:
     from random import Random
 
 
-_UNSTORED = attrgetter("state", "doubted", "overdue", "strays")
+_UNSTORED = attrgetter("state", "doubted", "overdue", "strays", "unreadable")
 """The parts of a view that can change its routes without changing nodes.conf."""
 
 
@@ -397,6 +404,7 @@ class ClusterMachine:
             tend_offers(core)
         tend_succession(core, before)
         tend_strays(core, before)
+        tend_readable_slots(core)
         self._deadline, self.is_at_rest = self._next_deadline(), is_at_rest(core)
         return self._effects(before, starting)
 

@@ -16,7 +16,7 @@ def apply_routes(engine: Engine, before: ClusterView, view: ClusterView) -> None
     sharding.serve_all(_serves_all(view))
     sharding.migrating_keys.seal(view.doubted, view.overdue)
     sharding.imported, sharding.exported = imported_slots(view), exported_slots(view)
-    sharding.replica_reads.route(readable_bitmap(view))
+    sharding.replica_reads.route(readable_bitmap(view), lacks_copy=view.unreadable == ALL_SLOTS)
     # A replica serves the shard channels of its primary's slots. Subscriptions made after ASKING are for slots that are
     # still being imported.
     shard = view.my_shard_primary.id

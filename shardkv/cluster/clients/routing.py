@@ -79,7 +79,7 @@ def route(
         if decided:
             return error
     if _serves(view, owner, asker):
-        late = asker.late and owner.id != view.myself and not asker.shard_channels
+        late = owner.id != view.myself and (asker.late or view.unreadable >> slot & 1) and not asker.shard_channels
         return redirect("ASK", slot, owner, settings, asker.tls) if late else None
     return redirect("MOVED", slot, owner, settings, asker.tls)
 
@@ -192,7 +192,7 @@ def readable_bitmap(view: ClusterView) -> bytes:
 
 
 def _settled(view: ClusterView, owner: Node) -> bytes:
-    slots = owner.slots if view.state == "ok" else 0
+    slots = owner.slots & ~view.unreadable if view.state == "ok" else 0
     if view.migrating or view.importing:
         slots &= ~bitmap_of([*view.migrating, *view.importing])
     return _table(slots)

@@ -12,12 +12,15 @@ election comes first and the node keeps its data, or the new ID comes first and 
 
 from __future__ import annotations
 
+from functools import reduce
+from operator import or_
 from typing import TYPE_CHECKING
 
 from ..events import Progress
 from ..leases.confirmation import why_unconfirmed
 from ..migration.slot_state import SlotState
 from ..quorum.leading import leads
+from ..topology.nodes import ALL_SLOTS, bitmap_of
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -45,6 +48,24 @@ def why_no_copy(core: Core) -> str:
     if are_of_another_shard(core, core.data):
         return "its data are those of another shard until a full sync has ended"
     return ""
+
+
+def tend_readable_slots(core: Core) -> None:
+    """Keep a replica from answering that a key is missing, only because its data lack the key's slot."""
+    slots = _slots_without_data(core) if core.view.me.is_replica else 0
+    if slots != core.view.unreadable:
+        core.set_view(core.view.but(unreadable=slots))
+
+
+def _slots_without_data(core: Core) -> int:
+    """The bus can be ahead of the replication stream, so the slot state says which slots the data cover. There is none
+    before the first sync, and none from a primary before 0.5.0."""
+    state, data = core.succession.state, core.data
+    if why_no_copy(core) or not (state or data.keys or data.silence is not None or is_shard_empty(core)):
+        return ALL_SLOTS
+    covered = ALL_SLOTS if state is None else reduce(or_, state.taking.values(), state.slots)
+    moving = core.view.migrating if state is None else state.migrating
+    return core.view.my_shard_primary.slots & (~covered | bitmap_of(moving))
 
 
 def is_shard_empty(core: Core) -> bool:

@@ -56,6 +56,7 @@ class ClusterView:
     - ``offers``: the open offers of atomic migrations. If a target claims the slots, it has their keys.
     - ``doubted``: offered slots that the target may have taken. They are not served (``migration/handover.py``).
     - ``overdue``: slots that have been in doubt for so long that requests no longer wait.
+    - ``unreadable``: slots whose keys this replica may lack. It sends their readers to its primary (``copies.py``).
     - ``newborn``: the cluster is known never to have served a client.
     - ``in_sync``: the record for each shard with quorum durability.
     - ``unclaimed``: slots that their owner in this view has stopped claiming. Any node that claims them may have them.
@@ -91,6 +92,7 @@ class ClusterView:
     open_votes: Mapping[str, int] = field(default_factory=dict)
     given_up: frozenset[NodeId] = frozenset()
     voters_before_reset: VoterList = NO_LIST
+    unreadable: int = 0
 
     @classmethod
     def alone(cls, node: Node) -> ClusterView:

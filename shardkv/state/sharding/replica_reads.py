@@ -21,7 +21,7 @@ _EVERYWHERE: Final = bytearray(b"\x01" * SLOT_COUNT)
 class ReplicaReads:
     """The conditions for such reads."""
 
-    __slots__ = ("_readiness", "_routed", "_shard", "clustered", "late")
+    __slots__ = ("_readiness", "_routed", "_shard", "clustered", "lacks_copy", "late")
 
     def __init__(self, readiness: Readiness) -> None:
         self._readiness = readiness
@@ -29,11 +29,12 @@ class ReplicaReads:
         self._routed = bytes(SLOT_COUNT)
         self.clustered = False
         self.late = False  #: its copy is older than ``cluster-replica-max-lag``
+        self.lacks_copy = False  #: it has no copy of its shard yet
 
     @property
     def open(self) -> bool:
         """Whether reads may skip the gates."""
-        return self._readiness.serves_replica_reads and not self.late
+        return self._readiness.serves_replica_reads and not (self.late or self.lacks_copy)
 
     def bound(self, *, late: bool) -> None:
         """Whether the copy is too old to be read."""
@@ -41,8 +42,11 @@ class ReplicaReads:
             self.late = late
             self._readiness.update_fast_path()
 
-    def route(self, readable: bytes) -> None:
+    def route(self, readable: bytes, *, lacks_copy: bool = False) -> None:
         """Set the slots of the primary that READONLY clients may read here (1 by slot)."""
+        if lacks_copy is not self.lacks_copy:
+            self.lacks_copy = lacks_copy
+            self._readiness.update_fast_path()
         if readable is not self._routed:
             self._routed = readable
             self._shard[:] = readable

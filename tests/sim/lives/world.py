@@ -10,6 +10,7 @@ from math import inf
 from random import Random
 
 from shardkv.cluster.bus.messages import needs_current_offset
+from shardkv.cluster.clients.routing import RequestTraits, route
 from shardkv.cluster.effects import CountKeys, Fetch, Follow
 from shardkv.cluster.events import Received
 from shardkv.cluster.leases.write_lease import leased_until
@@ -89,6 +90,7 @@ class LivingWorld(MigratingWorld):
         self.on_milestone = lambda name: None  #: called when a node's slots, role, vote or copy have changed
         self.no_stream_until = defaultdict(float)  #: by node, until when it can neither replicate nor be replicated
         self.lags_until = defaultdict(float)  #: by node, until when its links lose packets, which TCP sends again
+        self._lasting = set()  #: the first values of the keys that all copies have had
         self._shard_of_key = {}
         self._shard_of_ballot = {}
         self._elected_at = {}  #: when each shard last had an election, and the winner
@@ -172,7 +174,26 @@ class LivingWorld(MigratingWorld):
                     self.start(self.client(name, key, value))
                 else:
                     self.ask(name, key, value)
+        self._read_from_replicas()
         self.after(CLIENT_SECONDS * self.rng.uniform(0.5, 1.5), self._run_client)
+
+    def _read_from_replicas(self):
+        """A key whose first value has once reached all copies has existed ever since, if its primary still has that
+        value. So no replica may answer that it is missing."""
+        replicas = [name for name in self.up() if self.view(name).me.is_replica and not self.is_frozen(name)]
+        for key in self.keys:
+            for primary in self.serving(key):
+                first = self.values(primary, key)[:1]
+                if first and first not in self._lasting:
+                    mates = (name for name in self.hosts if self.shard_of(name) == self.shard_of(primary))
+                    self._lasting |= {first} if all(self.values(name, key)[:1] == first for name in mates) else set()
+                elif first and (blind := [name for name in replicas if self._answers_nil(name, key)]):
+                    raise Violation(f"missing: the replica {blind[0]} answers nil for key {key}")
+
+    def _answers_nil(self, name, key):
+        host = self.hosts[name]
+        is_served = route(host.routed, host.settings, [key], [b"key"], RequestTraits(readonly=True), bool) is None
+        return is_served and not self.values(name, key)
 
     def _keys_of(self, slots):
         return slots_of(slots & (1 << len(self.keys)) - 1)
@@ -215,6 +236,8 @@ class LivingWorld(MigratingWorld):
     def _boot(self, host):
         store = self.stores.get(host.name)
         has_lost_writes = store is not None and store.disk != store.log
+        if has_lost_writes and store.disk:  # An older copy may be from before a key's first write.
+            self._lasting.clear()
         super()._boot(host)
         if has_lost_writes and host.disk.me.is_primary:
             self._excuse_what_it_lacks(host.name)
