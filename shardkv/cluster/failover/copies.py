@@ -59,13 +59,15 @@ def tend_readable_slots(core: Core) -> None:
 
 def _slots_without_data(core: Core) -> int:
     """The bus can be ahead of the replication stream, so the slot state says which slots the data cover. There is none
-    before the first sync, and none from a primary before 0.5.0."""
+    before the first sync, and none from a primary before 0.5.0. The keys of an offered slot are deleted before the
+    state that gives it up."""
     state, data = core.succession.state, core.data
     if why_no_copy(core) or not (state or data.keys or data.silence is not None or is_shard_empty(core)):
         return ALL_SLOTS
     covered = ALL_SLOTS if state is None else reduce(or_, state.taking.values(), state.slots)
-    moving = core.view.migrating if state is None else state.migrating
-    return core.view.my_shard_primary.slots & (~covered | bitmap_of(moving))
+    offers, migrating = ((), core.view.migrating) if state is None else (state.offers, state.migrating)
+    moving = reduce(or_, (offer.slots for offer in offers), bitmap_of(migrating))
+    return core.view.my_shard_primary.slots & (~covered | moving)
 
 
 def is_shard_empty(core: Core) -> bool:
