@@ -57,3 +57,5 @@ class AsId:
 
     votes: Votes = field(default_factory=Votes)
     change: Change | None = None
+    may_lack_records: bool = False
+    """A stranger has named this node as a voter, and only its handshakes can still explain that (``identity.py``)."""

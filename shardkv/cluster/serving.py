@@ -30,6 +30,7 @@ from .failover.resignation import resign_if_unable, resign_if_unfollowed
 from .failover.tail import end_fetch_if_done
 from .leases.confirmation import is_confirmed, obstacle_to_acting
 from .liveness.failure_detection import assess_if_due, is_lost_alone
+from .membership.identity import settle_own_records
 from .migration.slot_claims import announce
 from .phases import NO_REASON, Phase, Reason, ReasonCode, Standing
 from .quorum.durability import is_member, is_standby
@@ -48,6 +49,8 @@ _NOT_JOINED = Reason("it has not joined a cluster with slots", ReasonCode.NOT_JO
 
 def advance(core: Core) -> None:
     """Take every step that is possible now. Called after each event that is more than routine (``routine.py``)."""
+    if core.as_id.may_lack_records:
+        settle_own_records(core)
     follow_leader(core)
     tend_manual(core)
     end_fetch_if_done(core)

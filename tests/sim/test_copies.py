@@ -278,6 +278,20 @@ def a_primary_without_a_vote_has_its_disk_from_when_it_was_alone(seed):
     assert value in world.final(0)
 
 
+def a_voter_has_its_disk_from_when_it_was_alone_and_keeps_meeting_nodes(seed):
+    world = World(seed, quorum=False)
+    world.acknowledge_a_write()
+    me = world.view("n0").me
+    alone = world.installed["n0"][0].amend(me.id, slots=me.slots, config_epoch=me.config_epoch)
+    world.roll_back("n0", (alone.in_epoch(me.config_epoch), []))
+    world.drops = lambda sender, receiver, message: receiver == "n0" and message.header.config_epoch > me.config_epoch
+    for number in range(40):
+        assert world.order("n0", MeetNode(f"10.9.9.{number}", 7000, 17000)) == OK
+        world.wait(NODE_TIMEOUT / 10)
+        assert len(world.serving(0)) < 2
+    world.until(lambda: world.view("n0").is_given_up, 3 * NODE_TIMEOUT, "it stops for good")
+
+
 def a_primary_has_its_disk_from_before_it_had_slots(seed):
     world = World(seed, quorum=False)
     disk, log = world.snapshot("n0")
@@ -328,6 +342,7 @@ RULES = {
     a_snapshot_arrives_just_after_the_election: (machine, "why_keep_copy", ""),
     a_snapshot_of_an_earlier_term_arrives: (machine, "why_keep_copy", ""),
     a_replica_with_the_data_of_another_shard_is_told_to_take_over: (manual_failover, "why_no_copy", ""),
+    a_voter_has_its_disk_from_when_it_was_alone_and_keeps_meeting_nodes: (message_handling, "check_own_records", None),
     a_voter_is_reset: (administration, "keep_records", None),
     a_voter_is_reset_twice_and_restarts: (administration, "keep_records", None),
     a_voter_is_reset_and_meets_a_node_with_an_older_voter_list: (message_handling, "resume_voting", None),
@@ -457,6 +472,20 @@ def test_voters_that_are_all_reset_form_a_new_cluster_and_do_not_pile_up_records
         value = world.acknowledge_a_write()
     assert value in world.final(0)
     assert all(len(world.view(name).in_sync) <= 2 for name in world.hosts)
+
+
+def test_a_new_primary_that_becomes_a_voter_during_its_handshake_serves(seed):
+    world = MigratingWorld(2, seed, node_timeout=NODE_TIMEOUT, quorum=False)
+    world.flow()
+    assert world.order("n1", AddSlots(((0, 16383),))) == OK
+    world.drops = lambda sender, receiver, message: receiver == "n1" and type(message).__name__ == "Pong"
+    world.meet("n0", "n1")
+    world.until(lambda: world.id("n1") in world.view("n0").nodes, 1, "n0 knows n1", every=0.01)
+    world.machine("n0")._core.peers[world.id("n1")].pings.is_meeting = False  # Only a ping raises the doubt.
+    assert world.order("n0", SetVoters(tuple(sorted(map(world.id, world.hosts))), force=True)) == OK
+    world.until(lambda: world.machine("n1")._core.as_id.may_lack_records, NODE_TIMEOUT, "n1 doubts", every=0.01)
+    world.drops = lambda *_: False
+    world.until(lambda: world.serving(0) == ["n1"], 3 * NODE_TIMEOUT, "n1 serves")
 
 
 def test_a_voter_with_slots_on_a_disk_from_before_it_joined_stops_serving(seed):

@@ -14,6 +14,10 @@ def test_a_random_life_keeps_every_guarantee(seed, number):
     Life(seed + number).live()
 
 
+def test_a_primary_with_an_older_disk_and_a_handshake_does_not_serve_beside_its_successor():
+    SmallLife(552200454).live()
+
+
 @pytest.mark.parametrize("number", range(6))
 def test_a_small_life_keeps_every_guarantee(seed, number):
     print(f'To replay it: make lives ARGS="--seed {seed + number} --small --replay"')

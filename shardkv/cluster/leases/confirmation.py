@@ -34,8 +34,8 @@ def obstacle_to_acting(core: Core, now: float, *, for_clients: bool) -> Standing
     view = core.view
     if core.data.loading:
         return Standing(Phase.LOADING, IS_LOADING)
-    if view.is_given_up:
-        return Standing(Phase.GIVEN_UP, GIVEN_UP)
+    if (barred := doubt_about_id(core)) is not None:
+        return barred
     if view.me.is_replica:
         return _FOLLOWING
     if view.is_replaced(view.me):
@@ -48,6 +48,13 @@ def obstacle_to_acting(core: Core, now: float, *, for_clients: bool) -> Standing
         return Standing(Phase.AWAITING_LEASE, NO_LEASE)
     reason = _why_no_set(core) if for_clients else _why_no_leadership(core, now)
     return Standing(Phase.AWAITING_LEADERSHIP, reason) if reason else None
+
+
+def doubt_about_id(core: Core) -> Standing | None:
+    """Return why this node's ID may no longer count in its cluster, or None. It then counts no voter as reachable."""
+    if core.view.is_given_up:
+        return Standing(Phase.GIVEN_UP, GIVEN_UP)
+    return Standing(Phase.AWAITING_LEASE, NO_LEASE) if core.as_id.may_lack_records else None
 
 
 def _keeps_clients(core: Core) -> bool:

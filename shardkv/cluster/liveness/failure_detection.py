@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from ..bus.messages import Fail
 from ..clients.publishing import drop_waiting
+from ..leases.confirmation import doubt_about_id
 from ..leases.write_lease import accepts_requests_until
 from ..peers import Peer
 from ..quorum.durability import guarding_set
@@ -192,7 +193,7 @@ def assess(core: Core) -> None:
 def _in_minority(core: Core) -> bool:
     """Whether most voters are unreachable or may consider this node failed. Schedules the next check."""
     view, now = core.view, core.now
-    reachable = 0 if view.is_given_up else len(view.reachable_voters())
+    reachable = 0 if doubt_about_id(core) else len(view.reachable_voters())
     if not core.needs_lease:
         return reachable < view.quorum
     until = accepts_requests_until(core)

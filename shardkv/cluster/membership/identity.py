@@ -67,20 +67,38 @@ def take_new_id(core: Core) -> None:
 
 def check_own_records(core: Core, header: Header) -> None:
     """Handle a ping that names this node as a voter, or shows a later election in the shard of its slots, although it
-    knows no other node. Its disk is then from before it joined. If it has slots, it must not go on serving their old
-    keys."""
+    knows no other node. Its disk is then from before it joined, unless it is joining just now."""
     view, me, voters = core.view, core.view.me, header.voters
-    if voters is None or voters.epoch <= view.current_epoch:
+    if voters is None or voters.epoch <= view.current_epoch or _knows_a_member(core):
         return
-    is_named = me.id in voters.ids and not core.peers and me.id not in view.voters_before_reset.ids
     is_later = header.shard_id == me.shard_id and header.config_epoch > me.config_epoch
-    is_outdated = is_later and me.slots and not view.voter_list.ids  # A node with voters was split off on purpose.
-    # An unfinished handshake may mean that a node is joining just now, but that explains no later election.
-    if not (is_named or (is_outdated and all(view.nodes[peer].flags & HANDSHAKE for peer in core.peers))):
-        return
+    if is_later and me.slots and not view.voter_list.ids:  # A node with voters was split off on purpose.
+        _give_up_id(core)
+    elif me.id in voters.ids and me.id not in view.voters_before_reset.ids and not core.as_id.may_lack_records:
+        core.as_id.may_lack_records = True
+        core.health.assess_at(core.now)
+        settle_own_records(core)
+
+
+def settle_own_records(core: Core) -> None:
+    """Decide whether a node that was named as a voter has joined just now, as soon as its handshakes have ended."""
+    if _knows_a_member(core):
+        core.as_id.may_lack_records = False
+        core.health.assess_at(core.now)
+    elif not core.peers:
+        _give_up_id(core)
+
+
+def _knows_a_member(core: Core) -> bool:
+    return any(not core.view.nodes[peer].flags & HANDSHAKE for peer in core.peers)
+
+
+def _give_up_id(core: Core) -> None:
+    """A node with slots must not go on serving their old keys."""
+    core.as_id.may_lack_records = False
     core.log("warning", "This node belongs to a cluster that it does not remember. Is its disk an older one?")
-    if me.slots:
-        record_given_up(core, [view.myself])
+    if core.view.me.slots:
+        record_given_up(core, [core.view.myself])
     else:
         take_new_id(core)
         core.log("notice", f"It continues as a new node, now I'm {core.view.myself}")

@@ -44,8 +44,10 @@ if TYPE_CHECKING:
 
 def adopt_list(core: Core, voters: VoterList) -> None:
     """Use this voter list from now on. A lease that was granted under the former list lasts until it runs out or is
-    given up."""
-    if core.needs_lease:
+    given up. A node that may lack its records has none to keep."""
+    if core.as_id.may_lack_records:
+        core.as_primary.leases.limit(-inf)
+    elif core.needs_lease:
         core.as_primary.leases.limit(min(leased_until(core), core.now + core.settings.node_timeout))
     if voters.ids != core.view.voter_list.ids:
         core.log("notice", f"Voters as of epoch {voters.epoch}: {', '.join(voters.ids)}")
