@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+from types import SimpleNamespace
 
 import pytest
 from shardkv_node.disk.replaced_data import ReplacedData
@@ -54,21 +55,33 @@ def test_each_folder_stays_for_a_day_even_through_a_restart(config, tmp_path):
     (tmp_path / "replaced-data/mine").mkdir()
     restarted = ReplacedData(config, lambda *_: None)
     for seconds, left in ((DAY - 1, ["first", "second"]), (DAY, ["second"]), (DAY + 60, [])):
-        restarted.drop_due(NOON + seconds, 0, is_disk_full=False)
+        restarted.drop_due(NOON + seconds, is_disk_full=False)
         assert contents(tmp_path) == left
     assert [each.name for each in (tmp_path / "replaced-data").iterdir()] == ["mine"]
 
 
-@pytest.mark.parametrize(("needed", "is_disk_full"), [(1 << 60, False), (0, True)])
-def test_the_newest_folder_goes_first_when_space_is_short(kept, tmp_path, lines, needed, is_disk_full):
-    kept.drop_due(NOON + 61, needed, is_disk_full=is_disk_full)
-    assert contents(tmp_path) == ["first"]
+def test_the_newest_folder_goes_first_when_a_write_has_failed(kept, tmp_path, lines):
+    for seconds, left in ((61, ["first"]), (61.5, ["first"]), (62, [])):
+        kept.drop_due(NOON + seconds, is_disk_full=True)
+        assert contents(tmp_path) == left
     assert "the disk is short of space" in lines[-1]
+
+
+@pytest.mark.parametrize(
+    ("free", "left"),
+    [((500, 101), ["first", "second"]), ((50, 50, 60), ["first", "second"]), ((500, 99), ["first"])],
+    ids=["room for the writes", "no writes", "filling up"],
+)
+def test_a_folder_goes_only_when_writes_are_about_to_fill_the_disk(kept, tmp_path, monkeypatch, free, left):
+    for each in free:
+        monkeypatch.setattr(shutil, "disk_usage", lambda _, each=each: SimpleNamespace(total=1000, free=each))
+        kept.drop_due(NOON + 61, is_disk_full=False)
+    assert contents(tmp_path) == left
 
 
 def test_a_folder_that_the_operator_has_removed_is_no_longer_listed(kept, tmp_path):
     shutil.rmtree(tmp_path / "replaced-data")
-    kept.drop_due(NOON + 61, 0, is_disk_full=False)
+    kept.drop_due(NOON + 61, is_disk_full=False)
     assert not kept.folders
 
 

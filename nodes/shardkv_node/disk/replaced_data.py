@@ -25,6 +25,8 @@ _MAY_BE_LOST: Final = "The primary may lack some of the data that this full sync
 _NAME_FORMAT: Final = "%Y%m%dT%H%M%S.%f%z"
 #: Room for the writes until the next look at the disk, but at most a tenth of the disk.
 _SPARE_BYTES: Final = 256 << 20
+#: How long the disk may take to show the room of a deleted folder.
+_FREEING_SECONDS: Final = 1.0
 
 
 class ReplacedData:
@@ -34,6 +36,8 @@ class ReplacedData:
         self._config = config
         self._log = log
         self.folders: dict[Path, float] = {}  #: when each was made, the oldest first
+        self._free_bytes = 0  #: at the last look
+        self._freed_at = 0.0
         with suppress(OSError):
             for folder in sorted(self._home.iterdir()):
                 with suppress(ValueError):
@@ -65,16 +69,27 @@ class ReplacedData:
         kept = f"The last snapshot, which lacks {unsaved_changes} later changes, is" if unsaved_changes else "They are"
         self._log("warning", f"{_MAY_BE_LOST} {kept} kept in {folder} for {seconds} seconds.")
 
-    def drop_due(self, now: float, needed_bytes: int, *, is_disk_full: bool) -> None:
-        """Delete the folders whose time is over, and one more if the node's own files may lack space. That is the
-        newest, because a later sync often replaces only what an earlier one has brought."""
+    def drop_due(self, now: float, *, is_disk_full: bool) -> None:
+        """Delete the folders whose time is over, and one more if a write needs its room. That is the newest, because a
+        later sync often replaces only what an earlier one has brought."""
         for folder, made in list(self.folders.items()):
             if not os.path.isdir(folder):
                 del self.folders[folder]
             elif now >= made + self._config.cluster_replaced_data_ttl:
                 self._drop(folder, "notice", "cluster-replaced-data-ttl has passed")
-        if (newest := next(reversed(self.folders), None)) and (is_disk_full or _lacks_space(newest, needed_bytes)):
+        newest = next(reversed(self.folders), None)
+        if newest and abs(now - self._freed_at) >= _FREEING_SECONDS and (is_disk_full or self._is_filling_up(newest)):
             self._drop(newest, "warning", "the disk is short of space")
+            self._freed_at = now
+
+    def _is_filling_up(self, folder: Path) -> bool:
+        """Whether the disk is nearly full, and has less room than at the last look."""
+        try:
+            disk = shutil.disk_usage(folder)
+        except OSError:
+            return False
+        before, self._free_bytes = self._free_bytes, disk.free
+        return disk.free < min(before, _SPARE_BYTES, disk.total // 10)
 
     def _drop(self, folder: Path, level: str, reason: str) -> None:
         del self.folders[folder]
@@ -85,14 +100,6 @@ class ReplacedData:
             folder.rmdir()
         except OSError as error:
             self._log("warning", f"Could not remove {folder}: {error.strerror}")
-
-
-def _lacks_space(folder: Path, needed_bytes: int) -> bool:
-    try:
-        disk = shutil.disk_usage(folder)
-    except OSError:
-        return False
-    return disk.free < needed_bytes + min(_SPARE_BYTES, disk.total // 10)
 
 
 def _sync_with_parents(folder: Path) -> None:

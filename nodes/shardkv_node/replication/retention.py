@@ -8,19 +8,21 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from shardkv.commands.server.info.memory import in_use
+import trio
+
 from shardkv.engine.engine import Engine
 from shardkv.replication.history import ANCESTOR_FIELD
 
 from ..disk.replaced_data import ReplacedData
 from ..disk.snapshots import number
 from ..process import clock
-from ..process.periodic import repeat
+from ..process.periodic import poll
 
 if TYPE_CHECKING:
     from ..disk.aof import AppendOnly
 
-_LOOK_SECONDS: Final = 1.0
+#: While there are folders, the node looks so often that a snapshot cannot fill the disk between two looks.
+_LOOK_SECONDS: Final = 0.05
 _NO_SPACE: Final = (os.strerror(errno.ENOSPC), os.strerror(errno.EDQUOT))
 
 
@@ -31,6 +33,7 @@ class Retention:
         self._engine = engine
         self._append_only = append_only
         self._replaced = ReplacedData(engine.config, log)
+        self._has_kept = trio.Event()
         engine.replication.replaced_data = self._replaced.folders
 
     def before_full_sync(self, remarks: Mapping[bytes, bytes]) -> None:
@@ -45,6 +48,7 @@ class Retention:
             files = [snapshot] * os.path.isfile(snapshot)
             unsaved = engine.keys.databases.changes - engine.readiness.snapshots.saved_changes
         self._replaced.keep(files, clock.unix_ms() / 1000, unsaved)
+        self._has_kept.set()
 
     def _is_contained_in(self, remarks: Mapping[bytes, bytes]) -> bool:
         """Whether the snapshot's history includes this node's last write."""
@@ -55,10 +59,13 @@ class Retention:
 
     async def run(self) -> None:
         """Delete the files when they are due, until cancelled."""
-        await repeat(_LOOK_SECONDS, self._drop_due)
+        while True:
+            await poll(_LOOK_SECONDS, self._drop_due)
+            await self._has_kept.wait()
+            self._has_kept = trio.Event()
 
-    def _drop_due(self) -> None:
-        """A full sync needs room for a snapshot and for a new AOF, and each can be as large as the data."""
-        if self._replaced.folders:
-            needed, fault = 2 * in_use(self._engine.context)[0], self._engine.readiness.disk_fault or ""
-            self._replaced.drop_due(clock.unix_ms() / 1000, needed, is_disk_full=fault.endswith(_NO_SPACE))
+    def _drop_due(self) -> bool:
+        """Return whether the last folder is gone."""
+        fault = self._engine.readiness.disk_fault or ""
+        self._replaced.drop_due(clock.unix_ms() / 1000, is_disk_full=fault.endswith(_NO_SPACE))
+        return not self._replaced.folders
