@@ -35,7 +35,8 @@ The rules share one ``Core``. Each of these may import only those below it, whic
 - ``timing``: the times that all of them use
 
 Failure model: messages may be lost, duplicated or delayed, links may break, and nodes may restart with their
-nodes.conf. The only requirement is that effects are performed in order.
+nodes.conf. Effects must be performed in order, the clocks' rates must differ by less than 5 %, and a node's disk must
+not go back to an earlier state. ``membership`` limits the harm of a disk that does.
 """
 
 from __future__ import annotations

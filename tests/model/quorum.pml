@@ -4,10 +4,13 @@
    A request stays in the network for good, so it can arrive late, twice or never. There is no clock: a lease ends in
    two steps, first for the leader and then for the node that has promised it.
 
-   The model leaves out the comparison of disks after all members have restarted, and TAKEOVER. All three nodes are
-   acceptors here; acceptors.pml lets them change.
+   The model leaves out TAKEOVER, and a leader that only admits a better copy (`_sponsored` in leading.py). All three
+   nodes are acceptors here; acceptors.pml lets them change.
+   -DDISKS=1 lets data outlast a restart, as with appendfsync always, and adds the comparison of disks. That the
+   best disk wins counts as rule 6 here.
    -DRESET says what else a node loses with its data: 0 nothing, as in a restart or a soft reset; 1 its records and its
    ID, as with a new disk or a hard reset; 2 only its records, which membership/identity.py prevents.
+   -DFIRST_SET has a bit for each copy of the first set. A small one needs fewer restarts until disks are compared.
    -DWITHOUT=n removes rule n. `make model` sets the bounds, which are one write and up to three terms. */
 
 #define RULE(n)      (WITHOUT != n)
@@ -19,13 +22,15 @@
 #define CLIENT_WRITES (BIT(WRITES) - 1)
 byte data[3 + NEW_COPIES];
 byte copy[3] = { 0, 1, 2 };            /* the present copy of each node */
+hidden byte earlier;
+byte holder[3 + NEW_COPIES] = { 0, 1, 2 };   /* the node of each copy */
 byte copies = 3, writes, changes;      /* how many of each there have been */
 byte revealed;                         /* the writes that any reply has shown */
 
 /* What a node knows of the shard. A version is a term together with the number of a change. A node sends nothing until
    a new ballot is on its disk, so that is one step. It goes on while it writes a set, so that is a step of its own. */
 #define VERSION(t) (8 * t + term[t].number)
-typedef Record { byte ballot, version = 1, set = 7 }
+typedef Record { byte ballot, version = 1, set = FIRST_SET }
 Record memory[3], disk[3];
 byte promised[3];                      /* 1 + the term whose leader has the node's lease, or 0 */
 
@@ -33,6 +38,7 @@ mtype = { ASKING, LEADING, OVER }
 typedef Term {
   mtype phase;
   byte node, candidate;                /* its leader, and that node's copy */
+  byte compared;                       /* the set whose disks the candidate has beaten, or 0 if it is a member */
   byte number, proposed;               /* the last change of the set; 0 is the request to lead */
   byte agreed;                         /* the nodes that have confirmed that */
   bool recorded;                       /* a majority has confirmed one of its sets */
@@ -67,9 +73,20 @@ inline resign(i) {
   }
 }
 
-inline replace_copy(i) {
+inline replace_copy(i, source) {
+  earlier = data[source];
   if :: RULE(4) -> copy[i] = copies :: else fi;
-  copies++; data[copy[i]] = 0
+  copies++; holder[copy[i]] = i; data[copy[i]] = (DISKS -> earlier : 0)
+}
+
+/* The members of node i's set that have not restarted, or whose nodes have a later position than its own. The bits of
+   later terms are the higher ones, so positions compare like numbers. */
+inline find_rivals(i) {
+  lacking = 0;
+  for (k : 0 .. 2 + NEW_COPIES) {
+    lacking = lacking | (copy[holder[k]] == k || (RULE(6) && data[copy[holder[k]]] > data[copy[i]]) -> BIT(k) : 0)
+  }
+  lacking = lacking & memory[i].set
 }
 
 inline find_lacking(wanted) {
@@ -91,6 +108,8 @@ inline propose(members, unchecked) {
 
 #define IS_FREE(i)   (!RULE(5) || !promised[i] || term[promised[i] - 1].node == T.node)
 #define MAY_LEAD(i, c) (!RULE(3) || (memory[i].set & BIT(c)))
+#define ACCEPTS(i)   (MAY_LEAD(i, T.candidate) || (T.compared && memory[i].set == T.compared))
+#define MAY_SYNC(i)  (!DISKS || data[copy[i]] < BIT(WRITES + t + 1))   /* no snapshot of an earlier term */
 #define IS_LEADER(i) (memory[i].ballot < TERMS && term[memory[i].ballot].node == i && term[memory[i].ballot].phase != OVER)
 
 /* Node i writes its record, and confirms the request that it has noted. The leader acts on a majority at once, because
@@ -113,7 +132,15 @@ end:
   /* It is elected, and asks to lead. Other nodes accept that (rules 3 and 5). Until term 1, nodes 1 and 2 are alike. */
   :: d_step { !T.phase && term[t - 1].phase && (t > 1 || i < 2) && MAY_LEAD(i, copy[i]) ->
        resign(i); T.phase = ASKING; T.node = i; T.candidate = copy[i]; memory[i].ballot = t; write_and_confirm(i) }
-  :: d_step { T.phase && memory[i].ballot < t && MAY_LEAD(i, T.candidate) && IS_FREE(i) ->
+  :: d_step { DISKS && !T.phase && term[t - 1].phase && !MAY_LEAD(i, copy[i]) ->
+       find_rivals(i);
+       if
+       :: !lacking ->
+          resign(i); T.phase = ASKING; T.node = i; T.candidate = copy[i]; T.compared = memory[i].set;
+          memory[i].ballot = t; write_and_confirm(i)
+       :: else
+       fi }
+  :: d_step { T.phase && memory[i].ballot < t && ACCEPTS(i) && IS_FREE(i) ->
        resign(i); memory[i].ballot = t; write_and_confirm(i) }
   /* It takes note of the proposed set, and later writes it to its disk. */
   :: d_step { T.number && T.node != i && memory[i].ballot <= t && memory[i].version < VERSION(t) && IS_FREE(i) ->
@@ -129,7 +156,7 @@ end:
   :: d_step { T.phase == LEADING && !IS_LEADER(i) && HAS(data[T.candidate], data[copy[i]]) ->
        data[copy[i]] = data[T.candidate] }
   :: d_step { T.phase == LEADING && !IS_LEADER(i) && !HAS(data[T.candidate], data[copy[i]]) &&
-              copies < 3 + NEW_COPIES -> replace_copy(i) }
+              copies < 3 + NEW_COPIES && MAY_SYNC(i) -> replace_copy(i, T.candidate) }
   /* The leader puts it into its first set, adds it later, or removes it. */
   :: d_step { T.phase == LEADING && !T.number -> propose(BIT(T.candidate) | BIT(copy[i]), 0) }
   :: d_step { T.phase == LEADING && T.number && T.node != i && changes < CHANGES ->
@@ -175,11 +202,11 @@ inline lose_records(i) {
   assign(disk[i], memory[i]); promised[i] = 0
 }
 
-/* A host restarts or is reset, and so loses its data. Its other step checks the guarantees. */
+/* A host restarts or is reset, and so loses its data unless DISKS is set. Its other step checks the guarantees. */
 proctype host(byte i) {
 end:
   do
-  :: d_step { copies < 3 + NEW_COPIES -> resign(i); assign(memory[i], disk[i]); replace_copy(i);
+  :: d_step { copies < 3 + NEW_COPIES -> resign(i); assign(memory[i], disk[i]); replace_copy(i, copy[i]);
        if :: RESET -> lose_records(i) :: else fi }
   :: d_step {
        backers = 0; serving = 0;
@@ -190,11 +217,11 @@ end:
   od
 }
 
-/* At first node 0 leads, and all three copies are in sync. */
+/* At first node 0 leads, and the copies of FIRST_SET are in sync. */
 init {
   byte i, t;
   atomic {
-    T.phase = LEADING; T.number = 1; T.proposed = 7; T.agreed = 7; T.recorded = 1; T.awaited = 7;
+    T.phase = LEADING; T.number = 1; T.proposed = FIRST_SET; T.agreed = 7; T.recorded = 1; T.awaited = FIRST_SET;
     for (i : 0 .. 2) { run host(i) }
     for (t : 0 .. TERMS - 1) {
       run leader(t);

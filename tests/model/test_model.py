@@ -27,11 +27,11 @@ def spin(tmp_path_factory):
     return program
 
 
-def check(spin, folder, *, terms=2, writes=1, changes=0, new_copies=0, without=0, reset=0):
+def check(spin, folder, *, terms=2, writes=1, changes=0, new_copies=0, without=0, **others):
     """Return the report of the verifier. ``changes`` counts those of the set after a leader's first, and ``new_copies``
     the restarts and full syncs."""
     bounds = {"TERMS": terms, "WRITES": writes, "CHANGES": changes, "NEW_COPIES": new_copies, "WITHOUT": without}
-    return verify(spin, folder, "quorum.pml", bounds | {"RESET": reset})
+    return verify(spin, folder, "quorum.pml", bounds | {"RESET": 0, "DISKS": 0, "FIRST_SET": 7} | others)
 
 
 def check_handover(spin, folder, **changes):
@@ -66,12 +66,20 @@ def test_each_rule_is_needed(spin, tmp_path, rule):
     assert "assertion violated" in check(spin, tmp_path, changes=1, new_copies=int(rule == 4), without=rule)
 
 
+def test_the_best_disk_may_lead_after_all_members_have_restarted(spin, tmp_path):
+    assert_holds(check(spin, tmp_path, new_copies=2, DISKS=1, FIRST_SET=3), "the comparison")
+
+
+def test_another_disk_may_not(spin, tmp_path):
+    assert "assertion violated" in check(spin, tmp_path, new_copies=2, without=6, DISKS=1, FIRST_SET=3)
+
+
 def test_a_voter_may_lose_its_records_together_with_its_id(spin, tmp_path):
-    assert_holds(check(spin, tmp_path, changes=1, new_copies=1, reset=1), "a new ID")
+    assert_holds(check(spin, tmp_path, changes=1, new_copies=1, RESET=1), "a new ID")
 
 
 def test_a_voter_must_keep_its_records_for_as_long_as_its_id(spin, tmp_path):
-    assert "assertion violated" in check(spin, tmp_path, changes=1, new_copies=1, reset=2)
+    assert "assertion violated" in check(spin, tmp_path, changes=1, new_copies=1, RESET=2)
 
 
 @pytest.mark.parametrize("bounds", [{}, {"OFFERS": 3, "RESTARTS": 0, "LATE_HEADERS": 0}], ids=str)

@@ -4,14 +4,23 @@ from __future__ import annotations
 
 import pytest
 
+from tests.sim import mutations
 from tests.sim.lives.life import Life
 from tests.sim.lives.small_life import SmallLife
+from tests.sim.lives.world import Violation
 
 
 @pytest.mark.parametrize("number", range(6))
 def test_a_random_life_keeps_every_guarantee(seed, number):
     print(f'To replay it: make lives ARGS="--seed {seed + number} --replay"')
     Life(seed + number).live()
+
+
+@pytest.mark.parametrize("mutation", [mutations.answer_too_early, mutations.change_the_set_alone])
+def test_a_life_notices_an_electable_copy_that_lacks_a_write(monkeypatch, seed, mutation):
+    mutation(monkeypatch)
+    with pytest.raises(Violation, match="electable"):
+        [SmallLife(seed + number).live() for number in range(40)]
 
 
 def test_a_primary_with_an_older_disk_and_a_handshake_does_not_serve_beside_its_successor():

@@ -22,11 +22,31 @@ of each shard in their nodes.conf. They are the voters, or else all nodes (``vot
    to requests that it had received before the lease ended. A renewal in the same term also covers the time since the
    last lease, because no other node can have led meanwhile (``replies.py``).
 
+The proof assumes the following:
+
+- An acceptor never loses a record while it keeps its ID. A reset or an empty disk keeps the records or gives it a new
+  ID (``membership/identity.py``). An older disk breaks this, and ``membership/rollbacks.py`` notices only some.
+- The clocks' rates differ by less than 5 %, and no clock stands still with its host.
+- No operator forces a leader with TAKEOVER, forces voters, or gives up a member (``membership/given_up.py``).
+- If all members restart, the disk of at least one has every acknowledged write. ``appendfsync always`` ensures that.
+
 No write is lost: one majority recorded the set under which a write was acknowledged, and another accepted the next
 leader, so some node did both. The latest set it knew was that set (rule 1) or a later one (2); in both, every copy has
-the write. The new leader was in that set (3) with the same copy (4). No read is stale, because that node waited for the
-old lease to expire before it accepted the new leader (5). ``tests/model/quorum.pml`` states the same rules for a
-model checker.
+the write. That node accepted the leader in one of two ways (``is_fit``):
+
+- The leader was in that set (3) with the same copy (4), so it has the write.
+- The leader sent that whole set back, which says that it has compared disks for this very set. The acceptor trusts it.
+  The leader has then heard each member's position after its restart, and none was later than its own. One of those
+  disks has the write. A position in the same term is a prefix of the same leader's stream, and the leader of a later
+  term had the write by induction. So a position that is no earlier has the write too.
+
+A primary may also lead only to add a replica with a better disk to the set (``_sponsored`` in ``leading.py``). It then
+is a member that may lack writes. That is safe because its comparison stays pending, so that it serves neither clients
+nor replicas, and because a restart ends its copy.
+
+No read is stale, because the node in both majorities waited for the old lease to expire before it accepted the new
+leader (5). ``tests/model/quorum.pml`` has these rules without ``_sponsored``. "The cluster's safety rules" in
+docs/architecture.md lists the rules around them, and which of those have a model.
 
 A failover does not change the acceptors. In Paxos terms, a *ballot* is an epoch and its leader. A ``SyncRequest`` with
 number 0 asks for a promise to reject lower ballots. The accepted value is the in-sync set that the leader records
@@ -192,10 +212,14 @@ def _refusal(core: Core, shard: str, noted: InSync, leader: NodeId, request: Syn
         return f"{noted.leader} has been the leader since epoch {noted.term}"
     if not noted.copies:
         return ""
-    fit = request.copies == noted.copies or any(copy in noted.copies for copy in request.copies if copy.node == leader)
-    if not fit and not request.forced:
+    if not (is_fit(noted, leader, request.copies) or request.forced):
         return f"its copy is not in sync as of epoch {noted.since[0]}, change {noted.since[2]}"
     return promise_against(core, shard, leader)
+
+
+def is_fit(noted: InSync, leader: NodeId, shown: tuple[Copy, ...]) -> bool:
+    """Whether a node may lead after this set. It shows its own copy, or the whole set once it has compared disks."""
+    return shown == noted.copies or any(copy in noted.copies for copy in shown if copy.node == leader)
 
 
 def learn(core: Core, shard: str, known: InSync) -> None:

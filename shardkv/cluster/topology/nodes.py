@@ -118,7 +118,7 @@ class Node:
 
     @property
     def can_be_dialled(self) -> bool:
-        """Redis and earlier versions keep no last location for a node with NOADDR."""
+        """Redis and versions before 0.11.0 keep no last location for a node with NOADDR."""
         return not self.flags & NOADDR or self.last_location is not None
 
     def without_address(self) -> Node:

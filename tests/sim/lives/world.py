@@ -15,7 +15,10 @@ from shardkv.cluster.effects import CountKeys, Fetch, Follow
 from shardkv.cluster.events import Received
 from shardkv.cluster.leases.write_lease import leased_until
 from shardkv.cluster.orders import AddSlots, Replicate, SetConfigEpoch
+from shardkv.cluster.quorum.durability import is_fit
+from shardkv.cluster.quorum.in_sync import Copy
 from shardkv.cluster.topology.nodes import SLOTS, bitmap_of, slots_of
+from shardkv.cluster.voters.acceptors import are_majority
 from shardkv.errors import ReplyError
 from tests.sim.durable_world import STEP
 from tests.sim.lives.branches import branches_in
@@ -91,6 +94,7 @@ class LivingWorld(MigratingWorld):
         self.no_stream_until = defaultdict(float)  #: by node, until when it can neither replicate nor be replicated
         self.lags_until = defaultdict(float)  #: by node, until when its links lose packets, which TCP sends again
         self._lasting = set()  #: the first values of the keys that all copies have had
+        self._revealed = {}  #: by shard, the offset and the entry of the last write that a client was told of
         self._shard_of_key = {}
         self._shard_of_ballot = {}
         self._elected_at = {}  #: when each shard last had an election, and the winner
@@ -205,10 +209,37 @@ class LivingWorld(MigratingWorld):
 
     def _reply(self, host, reply):
         reply.operation.ended = self.now
+        if self.shape.quorum and not reply.operation.reads:
+            self._reveal(host, (reply.operation.key, reply.operation.value))
         moment, winner = self._elected_at.get(self.shard_of(host.name), (0.0, ""))
         moment += self._renewed_for.get(self.shard_of(host.name), 0.0)
         if winner != host.name and self.now < moment + self.shape.node_timeout and not reply.operation.reads:
             self.excused.add(reply.operation.value)  # The former primary's lease has not ended yet.
+
+    def _reveal(self, host, write):
+        log, shard = self.stores[host.name].log, self.shard_of(host.name)
+        if (offset := next((at for at in reversed(range(len(log))) if log[at] == write), None)) is not None:
+            self._revealed[shard] = offset, write
+            self._check_electable_copies(shard)
+
+    def _check_electable_copies(self, shard):
+        """The assertion of ``quorum.pml``: a copy that most acceptors would let lead has every revealed write. Only a
+        reply or a new record can break it. A copy whose comparison is pending may not serve."""
+        offset, write = self._revealed[shard]
+        for name in self.up():
+            store, view = self.stores[name], self.view(name)
+            if view.me.shard_id != shard or store.log[offset : offset + 1] == [write]:
+                continue
+            views, shown = [self.last_view(other) for other in self.hosts], (Copy(view.myself, store.copy_id),)
+            backers = {
+                each.myself
+                for each in views
+                if each.voter_list == view.voter_list
+                and shard in each.in_sync
+                and is_fit(each.in_sync[shard], view.myself, shown)
+            }
+            if are_majority(view, backers) and not self.machine(name)._core.comparison.pending:
+                raise Violation(f"electable: {name} lacks the acknowledged write {write[1]}")
 
     def _excuse_what_it_lacks(self, name, during=(-inf, inf)):
         """A node becomes the primary. Its shard loses the writes that have not reached it."""
@@ -352,6 +383,8 @@ class LivingWorld(MigratingWorld):
         for shard, noted in host.machine.view.in_sync.items():
             if noted.copies and self._shard_of_ballot.setdefault(noted.since[:2], shard) != shard:
                 raise Violation(f"{host.name} has recorded an in-sync set for the wrong shard")
+            if shard in self._revealed:
+                self._check_electable_copies(shard)
 
     def _was_empty(self, name, primary):
         """Whether a primary's shard had no slots. A replaced primary cannot tell, so the slots' last servers do."""
