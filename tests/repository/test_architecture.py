@@ -7,6 +7,7 @@ import re
 from tests.repository.sources import ROOT
 
 PAGE = (ROOT / "docs/architecture.md").read_text()
+RULES = PAGE.split("## The cluster's safety rules")[1].split("\n## ")[0]
 
 
 def test_every_path_on_the_page_exists() -> None:
@@ -16,14 +17,13 @@ def test_every_path_on_the_page_exists() -> None:
 
 
 def test_every_function_is_in_the_file_that_the_page_names() -> None:
-    named = re.findall(r"`(\w+)` in `([\w/]+/\w+\.pyx?)`", PAGE)
+    named = re.findall(r"`(\w+)` in `([\w/]+/\w+\.pyx?)`", PAGE.replace(RULES, ""))
     assert named
     assert [name for name, path in named if not re.search(rf"def (\w+ )?{name}\(", (ROOT / path).read_text())] == []
 
 
 def test_each_safety_rule_names_a_function_and_a_simulation_that_exist():
-    section = (ROOT / "docs/architecture.md").read_text().split("## The cluster's safety rules")[1].split("\n## ")[0]
-    rows = [re.findall(r"`(\w+)` in `([\w./]+)`", line) for line in section.splitlines() if line.startswith("| ")][1:]
+    rows = [re.findall(r"`(\w+)` in `([\w./]+)`", line) for line in RULES.splitlines() if line.startswith("| ")][1:]
     assert rows
     for row in rows:
         for folder, (name, file) in zip(("shardkv/cluster", "tests/sim"), row, strict=True):
