@@ -178,6 +178,10 @@ outages: setup ## every fault of one host in each story of a simulated cluster (
 lives: setup ## long random lives of a simulated cluster, with new seeds; ARGS="--minutes 60" (default: ten)
 	$(BIN)/python -m tests.sim.lives $(ARGS)
 
+.PHONY: search
+search: ## what CI leaves out: new seeds, the lives, the models and the long tests (hours)
+	$(MAKE) --no-print-directory --keep-going test-all properties lives model sim-long wire-long faults
+
 .PHONY: compat
 compat: servers ## compare with recorded replies and the real redis-server
 	$(PYTEST) -m "not long" tests/compat $(ARGS)

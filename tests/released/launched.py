@@ -20,14 +20,7 @@ from tests.released.write import DATA, PORTS
 from tests.support.processes import wait_for
 from tests.support.wire import Client
 
-RELEASES = {
-    "fifth": released.FifthReleasedNode,
-    "sixth": released.SixthReleasedNode,
-    "seventh": released.SeventhReleasedNode,
-    "eighth": released.EighthReleasedNode,
-    "ninth": released.NinthReleasedNode,
-    "tenth": released.TenthReleasedNode,
-}
+RELEASES = {each.ordinal: each for each in released.RELEASES if released.is_since(released.V0_5_EARLY, each)}
 #: It stands for the folder's own path in the stored files.
 FOLDER = "@FOLDER@"
 OPTIONS = {"appendonly": "yes", "durability": "quorum", "maxclients": "200", "cluster-node-timeout": "15000"}

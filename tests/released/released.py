@@ -20,22 +20,10 @@ from tests.support.archives import extract_all
 from tests.support.processes import Node, OptionValue
 
 ROOT = Path(__file__).resolve().parents[2]
-#: The first release.
-COMMIT = "c48429d22edaafa6ac0de3811591f9917f22af3e"
-#: The release after it.
-SECOND_COMMIT = "12a6948cb3e1f375f57a0f1277afc45e330e3e36"
-THIRD_COMMIT = "06737c1659f9ad0bfebea84abd8eae3fe9a2957d"
-FOURTH_COMMIT = "3272ca44761e41e2b32a1dec9d2ddecc73e0305d"
-FIFTH_COMMIT = "783d850f945740515840a6585a4bf38745d9cb99"
-SIXTH_COMMIT = "9e05262bf8a7e89cb71c682754405016a6d25527"
-SEVENTH_COMMIT = "02b1e65ede5e2f2ac9d62e4f09bf6e239a257b58"
-EIGHTH_COMMIT = "335af40e102746121b8b8985383fc061e3173943"
-NINTH_COMMIT = "d6edd2ce69ac44243146014572459675e38b0568"
-TENTH_COMMIT = "2290bfbaf9368dcbc8e036ce0d52fd61897e076a"
 
 
 @cache
-def source(commit: str = COMMIT) -> Path:
+def source(commit: str) -> Path:
     """The files of that version, in a temporary folder. Raises RuntimeError where the history is not at hand."""
     packed = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=False)
     if packed.returncode:
@@ -51,10 +39,11 @@ def source(commit: str = COMMIT) -> Path:
 
 
 class ReleasedNode(Node):
-    """A ``shardkv-node`` of that version, with the packages that are installed today."""
+    """A ``shardkv-node`` of a release, without its compiled parts, and with the packages that are installed today."""
 
-    commit = COMMIT
-    version = "0.1.0"
+    ordinal: str  #: the name of its folder in ``data``
+    version: str
+    commit: str
 
     def __init__(self, **options: OptionValue) -> None:
         super().__init__(**options)
@@ -68,78 +57,37 @@ class ReleasedNode(Node):
         return ("env", found, sys.executable, "-m", "shardkv_cli.node")
 
 
-class SecondReleasedNode(ReleasedNode):
-    """A node of the second release, without its compiled data plane."""
-
-    commit = SECOND_COMMIT
+def _release(ordinal: str, version: str, commit: str) -> type[ReleasedNode]:
+    return type(ordinal, (ReleasedNode,), {"ordinal": ordinal, "version": version, "commit": commit})
 
 
-class ThirdReleasedNode(ReleasedNode):
-    """A node of the third release, the first with JSON, search, time series and filters; also not compiled."""
-
-    commit = THIRD_COMMIT
-
-
-class FourthReleasedNode(ReleasedNode):
-    """A node of the fourth release, the first with transactions across shards; also not compiled."""
-
-    commit = FOURTH_COMMIT
-    version = "0.4.0"
-
-
-class FifthReleasedNode(ReleasedNode):
-    """A node of the fifth release, the first with endpoint ports; also not compiled."""
-
-    commit = FIFTH_COMMIT
-    version = "0.5.0"
-
-
-class SixthReleasedNode(ReleasedNode):
-    """A node of the sixth release, the first that resumes replication after a restart; also not compiled."""
-
-    commit = SIXTH_COMMIT
-    version = "0.5.0"
-
-
-class SeventhReleasedNode(ReleasedNode):
-    """A node of the seventh release, the first with standbys; also not compiled."""
-
-    commit = SEVENTH_COMMIT
-    version = "0.6.0"
-
-
-class EighthReleasedNode(ReleasedNode):
-    """A node of the eighth release, the first that sends hints about slow requests; also not compiled."""
-
-    commit = EIGHTH_COMMIT
-    version = "0.7.0"
-
-
-class NinthReleasedNode(ReleasedNode):
-    """A node of the ninth release, the first with numbered offers of slots; also not compiled."""
-
-    commit = NINTH_COMMIT
-    version = "0.8.0"
-
-
-class TenthReleasedNode(ReleasedNode):
-    """A node of the tenth release, the first that records the leader of each shard; also not compiled."""
-
-    commit = TENTH_COMMIT
-    version = "0.9.0"
-
-
-#: The releases without those modules; the second runs only in ``make wire-long``.
-BEFORE_MODULES = [
-    pytest.param(ReleasedNode, marks=pytest.mark.extended),
-    pytest.param(SecondReleasedNode, marks=pytest.mark.long),
-]
-#: ``make test-all`` runs the oldest and the newest.
-EACH_RELEASE = pytest.mark.parametrize(
-    "release",
-    [
-        *BEFORE_MODULES,
-        pytest.param(ThirdReleasedNode, marks=pytest.mark.long),
-        pytest.param(FourthReleasedNode, marks=pytest.mark.extended),
-    ],
+#: "Releases" in docs/upgrading.md says what each has added. A new one needs only its line here.
+RELEASES = (
+    V0_1 := _release("first", "0.1.0", "c48429d22edaafa6ac0de3811591f9917f22af3e"),
+    V0_1_SECOND := _release("second", "0.1.0", "12a6948cb3e1f375f57a0f1277afc45e330e3e36"),
+    V0_1_THIRD := _release("third", "0.1.0", "06737c1659f9ad0bfebea84abd8eae3fe9a2957d"),
+    V0_4 := _release("fourth", "0.4.0", "3272ca44761e41e2b32a1dec9d2ddecc73e0305d"),
+    V0_5_EARLY := _release("fifth", "0.5.0", "783d850f945740515840a6585a4bf38745d9cb99"),
+    V0_5 := _release("sixth", "0.5.0", "9e05262bf8a7e89cb71c682754405016a6d25527"),
+    V0_6 := _release("seventh", "0.6.0", "02b1e65ede5e2f2ac9d62e4f09bf6e239a257b58"),
+    V0_7 := _release("eighth", "0.7.0", "335af40e102746121b8b8985383fc061e3173943"),
+    V0_8 := _release("ninth", "0.8.0", "d6edd2ce69ac44243146014572459675e38b0568"),
+    V0_9 := _release("tenth", "0.9.0", "2290bfbaf9368dcbc8e036ce0d52fd61897e076a"),
+    V0_10 := _release("eleventh", "0.10.0", "ea4807c1fa6d3561cad7454219925a97e41da00a"),
 )
+OLDEST, LAST = RELEASES[0], RELEASES[-1]
+
+
+def _cases(releases: Sequence[type[ReleasedNode]]) -> list[object]:
+    """CI runs the oldest and the last release, and ``make wire-long`` the others."""
+    marks = {OLDEST: pytest.mark.extended, LAST: pytest.mark.extended}
+    return [pytest.param(release, marks=marks.get(release, pytest.mark.long)) for release in releases]
+
+
+def is_since(first: type[ReleasedNode], release: type[ReleasedNode]) -> bool:
+    return RELEASES.index(release) >= RELEASES.index(first)
+
+
+#: The releases without JSON, search, time series and filters.
+BEFORE_MODULES = _cases([V0_1, V0_1_SECOND])
+EACH_RELEASE = pytest.mark.parametrize("release", _cases(RELEASES))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.released.released import ReleasedNode
+from tests.released.released import V0_1
 from tests.support.ports import free_port
 from tests.support.processes import Node
 from tests.wire.cluster.test_addresses import OPTIONS, cluster_of, start_anew
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.wire
 
 @pytest.mark.extended
 def test_a_primary_and_a_replica_of_that_version_are_found_at_their_new_ports() -> None:
-    kinds = [ReleasedNode, Node, Node, Node, ReleasedNode, Node]  # the last three are the replicas of the first
+    kinds = [V0_1, Node, Node, Node, V0_1, Node]  # the last three are the replicas of the first
     nodes = [kind(**OPTIONS) for kind in kinds]
     with cluster_of(nodes):
         for node in nodes:

@@ -1,10 +1,10 @@
-"""An AOF that this release and the last one write in turns."""
+"""An AOF that this version and 783d850f write in turns."""
 
 from __future__ import annotations
 
 import pytest
 
-from tests.released.released import FifthReleasedNode
+from tests.released.released import V0_5_EARLY
 from tests.support.processes import Node, wait_for
 from tests.support.replication import replication
 
@@ -20,7 +20,7 @@ def run_and_write(node: Node) -> dict[str, str]:
     return history
 
 
-def test_what_the_last_release_has_appended_belongs_to_no_history() -> None:
+def test_what_a_release_without_positions_has_appended_belongs_to_no_history() -> None:
     with Node(cluster_enabled="yes", appendonly="yes", repl_diskless_sync_delay=0) as node:
         with node.client() as client, node.client() as replica:
             client.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
@@ -31,7 +31,7 @@ def test_what_the_last_release_has_appended_belongs_to_no_history() -> None:
         second = run_and_write(node)
         assert second["master_replid2"] == first["master_replid"]
 
-        with FifthReleasedNode() as released:
+        with V0_5_EARLY() as released:
             node.program = released.program
         downgraded = run_and_write(node)
         assert int(downgraded["master_repl_offset"]) > int(second["master_repl_offset"])

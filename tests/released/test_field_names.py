@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.released.released import ThirdReleasedNode
+from tests.released.released import V0_1_THIRD
 from tests.support.processes import Node, wait_for
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
@@ -46,7 +46,7 @@ def test_indexes_with_empty_names_and_nul_bytes_are_opened_and_written_again(kep
         "aof_use_rdb_preamble": "no" if kept_in == "base of commands" else "yes",
     }
     found = []
-    for kind in (ThirdReleasedNode, Node, Node):
+    for kind in (V0_1_THIRD, Node, Node):
         with kind(**options) as node:
             if not found:
                 with node.client() as client:

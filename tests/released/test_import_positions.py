@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import json
-import os
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from tests.properties.test_backup import library
-from tests.released.released import source
+from tests.released.released import V0_9, V0_10, ReleasedNode
 from tests.support.any_cluster import ask, place
 from tests.support.plain_reads import assert_equal, data_of
 from tests.support.processes import Server
@@ -21,31 +19,29 @@ __all__ = ["new", "old", "run"]  # fixtures
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
-V0_9, V0_10 = "2290bfbaf9368dcbc8e036ce0d52fd61897e076a", "ea4807c1fa6d3561cad7454219925a97e41da00a"
 #: 0.9.0 recorded the names of its keys only if the target had others.
 BEGINNINGS = pytest.mark.parametrize(
-    ("commit", "shared"), [(V0_9, False), pytest.param(V0_9, True, marks=pytest.mark.long), (V0_10, False)]
+    ("release", "shared"), [(V0_9, False), pytest.param(V0_9, True, marks=pytest.mark.long), (V0_10, False)]
 )
 
 
-def begin_with(commit: str, shared: bool, old: Server, new: Server, folder: Path) -> None:
+def begin_with(release: type[ReleasedNode], shared: bool, old: Server, new: Server, folder: Path) -> None:
     send(old, "MSET a 1 b 1 c 1; RPUSH jobs pay")
     ask(old, "FUNCTION", "LOAD", library("a"))
     if shared:
         send(new, "SET own 1")
     words = ["import", f"redis://{place(old)}", "--to", place(new), "--position", str(folder / "position")]
-    paths = os.pathsep.join(str(source(commit) / each) for each in ("", "nodes", "cli"))
-    command = [sys.executable, "-m", "shardkv_cli.admin", *words, "--yes", "--wait", *["--replace"] * shared]
-    subprocess.run(command, check=True, cwd="/", env=os.environ | {"PYTHONPATH": paths})
+    command = [*release.command()[:-1], "shardkv_cli.admin", *words, "--yes", "--wait", *["--replace"] * shared]
+    subprocess.run(command, check=True, cwd="/")
     assert "alone" in json.loads((folder / "position").read_text())
     send(new, "SET own 1")
 
 
 @BEGINNINGS
 def test_it_resumes_unless_a_client_has_written(
-    commit: str, shared: bool, old: Server, new: Server, run: Import, tmp_path: Path
+    release: type[ReleasedNode], shared: bool, old: Server, new: Server, run: Import, tmp_path: Path
 ) -> None:
-    begin_with(commit, shared, old, new, tmp_path)
+    begin_with(release, shared, old, new, tmp_path)
     send(old, "INCR a; DEL b")
     ask(old, "FUNCTION", "LOAD", "REPLACE", f"{library('a')} -- newer")
     send(new, "INCR c; LPOP jobs")
@@ -63,9 +59,9 @@ def test_it_resumes_unless_a_client_has_written(
 @BEGINNINGS
 @pytest.mark.parametrize("gap", ["flush", "overflow"])
 def test_it_deletes_only_the_keys_whose_names_were_recorded(
-    commit: str, shared: bool, gap: str, old: Server, new: Server, run: Import, tmp_path: Path
+    release: type[ReleasedNode], shared: bool, gap: str, old: Server, new: Server, run: Import, tmp_path: Path
 ) -> None:
-    begin_with(commit, shared, old, new, tmp_path)
+    begin_with(release, shared, old, new, tmp_path)
     has_names = (tmp_path / "position.keys").exists()
     send(old, "FLUSHALL")
     if gap == "overflow":

@@ -10,7 +10,7 @@ import pytest
 
 import shardkv
 import shardkv.module
-from tests.released.released import ROOT, ReleasedNode
+from tests.released.released import RELEASES, ROOT
 
 PAGE = (ROOT / "docs/interfaces.md").read_text()
 OFFERED = {
@@ -18,7 +18,7 @@ OFFERED = {
     for module, names in re.findall(r"^\| `([\w.]+)` \| ([^|]+)", PAGE, re.MULTILINE)
     for name in re.findall(r"`(\w+)`", names)
 }
-COMMITS = [release.commit for release in (ReleasedNode, *ReleasedNode.__subclasses__())]
+COMMITS = [release.commit for release in RELEASES]
 
 
 def shown_in(text: str) -> set[tuple[str, str]]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.released.released import EighthReleasedNode, FifthReleasedNode, NinthReleasedNode, SeventhReleasedNode
+from tests.released.released import V0_5_EARLY, V0_6, V0_7, V0_8
 from tests.released.test_new_data import OPTIONS
 from tests.support.processes import Node, wait_for
 from tests.wire.migration.test_slot_moves import job
@@ -18,10 +18,10 @@ COUNTS = "GET n; LLEN l; XLEN x; ZSCORE z ada; HGET h f"
 @pytest.mark.parametrize(
     "release",
     [
-        pytest.param(FifthReleasedNode, marks=pytest.mark.long),
-        pytest.param(SeventhReleasedNode, marks=pytest.mark.long),
-        EighthReleasedNode,
-        NinthReleasedNode,
+        pytest.param(V0_5_EARLY, marks=pytest.mark.long),
+        pytest.param(V0_6, marks=pytest.mark.long),
+        V0_7,
+        V0_8,
     ],
 )
 def test_slots_move_there_and_back_under_writes(release: type[Node]) -> None:

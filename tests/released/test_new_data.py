@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from shardkv.persist.rdb.payload import sealed
-from tests.released.released import BEFORE_MODULES, NinthReleasedNode, ThirdReleasedNode
+from tests.released.released import BEFORE_MODULES, V0_1_THIRD, V0_8
 from tests.support.lines import ask
 from tests.support.oracle import SETTINGS
 from tests.support.processes import Node, wait_for
@@ -43,7 +43,7 @@ def test_a_released_replica_loads_an_index_whose_field_is_named_like_an_option()
     with Node(repl_diskless_sync_delay=0) as node, node.client() as new:
         for line in ("FT.CREATE i SCHEMA title TEXT", "FT.ALTER i SCHEMA ADD weight NUMERIC", "HSET anvil weight 50"):
             new.must(*line.split())
-        with ThirdReleasedNode() as released, released.client() as old:
+        with V0_1_THIRD() as released, released.client() as old:
             old.must("REPLICAOF", node.host, node.port)
             wait_for(lambda: link_is_up(old), 30)
             assert old.must("FT.SEARCH", "i", "@weight:[1 99]", "NOCONTENT") == [1, b"anvil"]
@@ -58,7 +58,7 @@ def test_the_data_of_redis_8_12_wait_until_the_replica_is_upgraded():
     )
     options = {"bitmap_default_roaring": "yes", "json_auto_create_deep_paths": "yes", "repl_diskless_sync_delay": 0}
     with Node(**SETTINGS, **options) as node, node.client() as new:
-        with NinthReleasedNode(**SETTINGS) as released, released.client() as old:
+        with V0_8(**SETTINGS) as released, released.client() as old:
             old.must("REPLICAOF", node.host, node.port)
             wait_for(lambda: link_is_up(old), 30)
             ask(new.must, "SADD s a; SET text x; CMS.INITBYDIM c 9 3; ZADD z 1 a; ZMOVE z y MIN; MOVE y 1 REPLACE")

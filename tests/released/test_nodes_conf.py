@@ -5,7 +5,7 @@ from __future__ import annotations
 import subprocess
 
 from shardkv.cluster.topology import nodesconf
-from tests.released.released import TenthReleasedNode
+from tests.released.released import V0_9
 from tests.released.write import DATA, PORTS
 
 #: It runs with the release's own code.
@@ -22,7 +22,7 @@ sys.stdout.write(nodesconf.dump(view.but(offers=(offer,), open_votes=votes, unce
 
 def test_offers_open_votes_and_uncertain_slots_are_kept():
     stored = (DATA / "tenth/launched/cluster" / str(PORTS[1]) / "nodes.conf").read_text()
-    words = [*TenthReleasedNode.command()[:-2], "-c", ADD_RECORDS]
+    words = [*V0_9.command()[:-2], "-c", ADD_RECORDS]
     written = subprocess.run(words, input=stored, cwd="/", capture_output=True, text=True, check=True).stdout
     assert all(f" {name}" in written for name in ("offers", "openVote", "uncertainSlots", "acceptors", "leader"))
     assert nodesconf.dump(nodesconf.load(written)) == written

@@ -1,4 +1,4 @@
-"""Released nodes cannot prove a password on the bus. They stay members, and only an operator adds one."""
+"""Nodes before 0.5.0 cannot prove a password on the bus. They stay members, and only an operator adds one."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from tests.released.released import EACH_RELEASE
+from tests.released.released import RELEASES, V0_5_EARLY, is_since
 from tests.support.processes import Node, wait_for
 from tests.wire.cluster.test_cluster import addresses, admin
 
@@ -22,7 +22,7 @@ def ask(node, *words):
         return client.must(*words)
 
 
-@EACH_RELEASE
+@pytest.mark.parametrize("release", [each for each in RELEASES if not is_since(V0_5_EARLY, each)])
 def test_a_cluster_with_a_password_is_upgraded_and_admits_no_stranger(release):
     with ExitStack() as running:
         nodes = [running.enter_context(kind(**GUARDED)) for kind in (Node, release, release)]

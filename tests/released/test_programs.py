@@ -8,7 +8,7 @@ from importlib import import_module
 
 import pytest
 
-from tests.released.released import source
+from tests.released.released import V0_1, source
 
 pytestmark = pytest.mark.wire
 
@@ -48,7 +48,7 @@ def test_the_released_names_can_still_be_imported(line: str) -> None:
 
 @pytest.mark.parametrize("name", SAID)
 def test_an_example_of_the_released_version_says_what_it_promised(name: str) -> None:
-    words = [sys.executable, str(source() / "examples" / name)]
+    words = [sys.executable, str(source(V0_1.commit) / "examples" / name)]
     done = subprocess.run(words, capture_output=True, text=True, timeout=120, check=False)
     assert done.returncode == 0, done.stderr
     assert SAID[name] in done.stdout

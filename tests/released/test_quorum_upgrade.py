@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from shardkv import __version__
-from tests.released.released import EighthReleasedNode, SeventhReleasedNode
+from tests.released.released import V0_6, V0_7
 from tests.support.production import Production
 from tests.support.writers import Writer
 from tests.wire.quorum.test_who_answers import answer, info
@@ -19,7 +19,7 @@ def push(client, numbers):
 
 
 @pytest.mark.parametrize("order", [(2, 1, 0), pytest.param((0, 1, 2), marks=pytest.mark.long)], ids=str)
-@pytest.mark.parametrize("release", [EighthReleasedNode, pytest.param(SeventhReleasedNode, marks=pytest.mark.long)])
+@pytest.mark.parametrize("release", [V0_7, pytest.param(V0_6, marks=pytest.mark.long)])
 def test_quorum_durability_holds_through_a_rolling_upgrade(release, order):
     cluster = Production()
     new_programs = [host.program for host in cluster.hosts]

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.properties.test_backup import admin, library
-from tests.released.released import NinthReleasedNode, ReleasedNode
+from tests.released.released import LAST, RELEASES, V0_8, ReleasedNode
 from tests.support.any_cluster import any_cluster, ask, place
 from tests.support.plain_reads import assert_equal, data_of
 from tests.support.processes import Node, wait_for
@@ -19,10 +19,10 @@ WRITES = [("INCR", "a"), ("RPUSH", "b", 1), ("HSET", "c", "f", 1), ("EXPIRE", "c
 
 
 def released_admin(*words: object) -> None:
-    subprocess.run([*NinthReleasedNode.command()[:-1], "shardkv_cli.admin", *map(str, words)], check=True, cwd="/")
+    subprocess.run([*V0_8.command()[:-1], "shardkv_cli.admin", *map(str, words)], check=True, cwd="/")
 
 
-def test_this_version_and_the_last_restore_each_others_backups(tmp_path: Path) -> None:
+def test_this_version_and_0_8_restore_each_others_backups(tmp_path: Path) -> None:
     with any_cluster(Node, 2) as cluster:
         words = place(cluster.nodes[0]), tmp_path, "--yes"
         cluster.write(WRITES)
@@ -41,7 +41,7 @@ def test_this_version_and_the_last_restore_each_others_backups(tmp_path: Path) -
 
 
 @pytest.mark.parametrize("shared", [False, True])
-def test_an_import_of_the_last_version_is_resumed(shared: bool, tmp_path: Path) -> None:
+def test_an_import_of_0_8_is_resumed(shared: bool, tmp_path: Path) -> None:
     with any_cluster(Node, 2) as old, Node(save="") as new:
         if shared:
             ask(new, "SET", "own", 1)
@@ -57,7 +57,8 @@ def test_an_import_of_the_last_version_is_resumed(shared: bool, tmp_path: Path) 
 
 
 @pytest.mark.parametrize("durability", ["local", "quorum"])
-def test_a_cluster_goes_back_to_the_last_version_node_by_node(durability: str) -> None:
+@pytest.mark.parametrize("release", [V0_8, LAST])
+def test_a_cluster_goes_back_node_by_node(release: type[ReleasedNode], durability: str) -> None:
     with any_cluster(Node, 2, 2, appendonly="yes", durability=durability) as cluster:
         cluster.move(0, atomic=True)
         cluster.write(WRITES)
@@ -65,14 +66,14 @@ def test_a_cluster_goes_back_to_the_last_version_node_by_node(durability: str) -
         for node in sorted(cluster.nodes, key=cluster.primaries.__contains__):
             if node in cluster.primaries:
                 assert admin("failover", place(node), place(node), "--yes").exit_code == 0
-            node.program = NinthReleasedNode.command()
+            node.program = release.command()
             node.restart()
             wait_for(lambda: admin("check", place(cluster.nodes[0])).exit_code == 0, 120)
-            assert b"shardkv_version:0.8.0" in ask(node, "INFO")
+            assert f"shardkv_version:{release.version}".encode() in ask(node, "INFO")
         assert_equal(expected, data_of(cluster.primaries))
 
 
-@pytest.mark.parametrize("release", [ReleasedNode, *ReleasedNode.__subclasses__()])
+@pytest.mark.parametrize("release", RELEASES)
 def test_a_backup_is_restored_into_any_version(release: type[ReleasedNode], tmp_path: Path) -> None:
     with any_cluster(Node, 1) as new, any_cluster(release, 1) as old:
         new.write([*WRITES, ("FUNCTION", "LOAD", library("a"))])

@@ -6,7 +6,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from tests.released.released import ThirdReleasedNode
+from tests.released.released import V0_1_THIRD
 from tests.support.forks import run_admin
 from tests.support.processes import Node
 from tests.support.wire_replies import Refusal
@@ -29,7 +29,7 @@ def test_create_cluster_makes_running_nodes_a_single_endpoint() -> None:
 def test_a_shard_of_an_earlier_release_is_used_as_that_release_uses_it() -> None:
     options = {"cluster_enabled": "yes", "cluster_proxy": "yes", "cluster_proxy_cross_slot": "yes"}
     with ExitStack() as stack:
-        old, *new = (stack.enter_context(kind(**options)) for kind in (ThirdReleasedNode, Node, Node))
+        old, *new = (stack.enter_context(kind(**options)) for kind in (V0_1_THIRD, Node, Node))
         done = run_admin("create-cluster", "--yes", *(f"127.0.0.1:{node.port}" for node in (old, *new)))
         assert done.returncode == 0, done.stderr
         lines = stack.enter_context(old.client()).raw("CLUSTER", "NODES").splitlines()

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.released.released import FourthReleasedNode
+from tests.released.released import V0_4
 from tests.released.unfinished import FOLDER, OPTIONS, begin, finish, form
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
@@ -33,9 +33,9 @@ def test_the_unfinished_transactions_in_the_files_of_the_fourth_release_are_fini
         finish(nodes)
 
 
-@pytest.mark.parametrize("first", [Node, pytest.param(FourthReleasedNode, marks=pytest.mark.long)])
+@pytest.mark.parametrize("first", [Node, pytest.param(V0_4, marks=pytest.mark.long)])
 def test_a_replica_of_one_release_finishes_the_transaction_of_a_primary_of_the_other(first: type[Node]) -> None:
-    second = FourthReleasedNode if first is Node else Node
+    second = V0_4 if first is Node else Node
     with ExitStack() as stack:
         low, high, *replicas = (
             stack.enter_context(kind(cluster_port=free_port(), repl_diskless_sync_delay=0, **OPTIONS))

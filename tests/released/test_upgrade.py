@@ -13,7 +13,7 @@ from tests.faults.stories import restart_one_by_one
 from tests.faults.world import TAGS, World
 from tests.released.content import READS, WRITES
 from tests.released.module_content import MODULE_READS, MODULE_WRITES
-from tests.released.released import EACH_RELEASE, FourthReleasedNode, ThirdReleasedNode
+from tests.released.released import EACH_RELEASE, V0_1_THIRD, is_since
 from tests.released.routing import answered_by
 from tests.support.processes import Node, Server, wait_for
 from tests.wire.cluster.test_cluster import admin, redis_cli
@@ -126,7 +126,7 @@ def test_old_and_new_nodes_replicate_vote_and_move_slots_together(release: type[
 def test_a_cluster_is_upgraded_node_by_node_and_no_write_is_lost(release: type[Node]) -> None:
     with World(release, cluster_node_timeout=NODE_TIMEOUT) as world:
         write_all(world.servers)
-        has_modules = release in (ThirdReleasedNode, FourthReleasedNode)
+        has_modules = is_since(V0_1_THIRD, release)
         module_writes, module_reads = (MODULE_WRITES, MODULE_READS) if has_modules else ([], [])
         for words in module_writes:
             answered_by(world.servers, words)

@@ -8,7 +8,7 @@ import pytest
 
 from shardkv import __version__
 from tests.faults.world import World
-from tests.released.released import EighthReleasedNode, NinthReleasedNode, TenthReleasedNode
+from tests.released.released import LAST, V0_7, V0_8, V0_9, is_since
 from tests.released.routing import answered_by
 from tests.support.forks import run_admin
 from tests.support.processes import Node, wait_for
@@ -60,13 +60,15 @@ class Shards(World):
 @pytest.mark.parametrize(
     ("release", "durability", "order"),
     [
-        (NinthReleasedNode, "quorum", (3, 0, 1, 2)),
-        (TenthReleasedNode, "quorum", (3, 0, 1, 2)),
-        pytest.param(TenthReleasedNode, "local", (5, 4, 3, 2, 1, 0), marks=pytest.mark.long),
-        pytest.param(NinthReleasedNode, "local", (5, 4, 3, 2, 1, 0), marks=pytest.mark.long),
-        pytest.param(NinthReleasedNode, "quorum", range(17, -1, -1), marks=pytest.mark.long),
-        pytest.param(EighthReleasedNode, "quorum", (5, 4, 3, 2, 1, 0), marks=pytest.mark.long),
-        pytest.param(EighthReleasedNode, "local", (3, 0, 1, 2), marks=pytest.mark.long),
+        (V0_8, "quorum", (3, 0, 1, 2)),
+        (V0_9, "quorum", (3, 0, 1, 2)),
+        (LAST, "quorum", (3, 0, 1, 2)),
+        pytest.param(LAST, "local", (5, 4, 3, 2, 1, 0), marks=pytest.mark.long),
+        pytest.param(V0_9, "local", (5, 4, 3, 2, 1, 0), marks=pytest.mark.long),
+        pytest.param(V0_8, "local", (5, 4, 3, 2, 1, 0), marks=pytest.mark.long),
+        pytest.param(V0_8, "quorum", range(17, -1, -1), marks=pytest.mark.long),
+        pytest.param(V0_7, "quorum", (5, 4, 3, 2, 1, 0), marks=pytest.mark.long),
+        pytest.param(V0_7, "local", (3, 0, 1, 2), marks=pytest.mark.long),
     ],
     ids=lambda value: getattr(value, "version", str(value)),
 )
@@ -78,10 +80,10 @@ def test_no_write_is_lost(release, durability, order):
             for server in world.servers:
                 assert f"shardkv_version:{__version__}".encode() in answered_by([server], ("INFO", "server"))
             world.wait_until_voters_record_sets(True)
-            if release is NinthReleasedNode:  # It can read the new nodes.conf, so a node can go back.
+            if release is V0_8:  # It can read the new nodes.conf, so a node can go back.
                 world.restart_each_as(release.command(), order[:1], writer)
                 world.wait_until_voters_record_sets(False)
-            elif release is TenthReleasedNode:
+            elif is_since(V0_9, release):
                 world.restart_each_as(release.command(), order, writer)
         assert set(writer.numbers) <= set(map(int, answered_by(world.servers, ("LRANGE", KEY, 0, -1))))
         world.check("--data")

@@ -9,7 +9,7 @@ import shutil
 from collections.abc import Sequence
 from contextlib import ExitStack
 
-from tests.released.released import FourthReleasedNode
+from tests.released.released import V0_4
 from tests.released.write import DATA, PORTS
 from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
@@ -90,7 +90,7 @@ def write() -> None:
     """The first node's AOF has its transaction as commands, and the second's in its base."""
     with ExitStack() as stack:
         low, high = (
-            stack.enter_context(FourthReleasedNode(port=port, cluster_port=port + 10, appendonly="yes", **OPTIONS))
+            stack.enter_context(V0_4(port=port, cluster_port=port + 10, appendonly="yes", **OPTIONS))
             for port in PORTS[:2]
         )
         form(low, high)

@@ -24,7 +24,7 @@ from typing import NamedTuple
 from tests.released.content import WRITES, Words
 from tests.released.module_content import MODULE_WRITES
 from tests.released.rdb17_content import RDB17_WRITES
-from tests.released.released import ReleasedNode, TenthReleasedNode, ThirdReleasedNode
+from tests.released.released import V0_1, V0_1_THIRD, V0_9
 from tests.released.routing import answered_by
 from tests.support.processes import wait_for
 
@@ -35,23 +35,23 @@ PORTS = (21001, 21002, 21003)
 
 class Release(NamedTuple):
     name: str
-    node: Callable[..., ReleasedNode]
+    node: Callable[..., V0_1]
     writes: list[Words]
 
 
 RELEASES = {
-    "first": Release("first", ReleasedNode, WRITES),
+    "first": Release("first", V0_1, WRITES),
     # In this order both the base of the AOF and its commands have values of modules.
-    "third": Release("third", ThirdReleasedNode, [*MODULE_WRITES[:14], *WRITES, *MODULE_WRITES[14:]]),
+    "third": Release("third", V0_1_THIRD, [*MODULE_WRITES[:14], *WRITES, *MODULE_WRITES[14:]]),
     "tenth": Release(
         "tenth",
-        partial(TenthReleasedNode, bitmap_default_roaring="yes"),
+        partial(V0_9, bitmap_default_roaring="yes"),
         [*RDB17_WRITES[:5], *MODULE_WRITES[:14], *WRITES, *MODULE_WRITES[14:], *RDB17_WRITES[5:]],
     ),
 }
 
 
-def keep(release: Release, node: ReleasedNode, name: str, *files: str) -> None:
+def keep(release: Release, node: V0_1, name: str, *files: str) -> None:
     """Take files or folders that a node has left into the release's folder ``name``."""
     folder = DATA / release.name / name
     shutil.rmtree(folder, ignore_errors=True)

@@ -10,7 +10,7 @@ import pytest
 
 import shardkv
 from shardkv.keyspace.slots import key_slot
-from tests.released.released import SixthReleasedNode
+from tests.released.released import V0_5
 from tests.support import copies
 from tests.support.forks import run_admin
 from tests.support.lines import requests_in
@@ -207,7 +207,7 @@ def test_the_tests_compare_their_servers_by_themselves():
 @pytest.mark.extended
 def test_check_says_that_a_node_of_an_earlier_release_is_not_compared():
     options = {"cluster_enabled": "yes", "save": "", "repl_diskless_sync_delay": 0}
-    with Node(**options) as primary, SixthReleasedNode(**options) as old, Node(**options) as new:
+    with Node(**options) as primary, V0_5(**options) as old, Node(**options) as new:
         made = run_admin("create-cluster", *map(address, (primary, old, new)), "--replicas", 2, "--yes")
         assert made.returncode == 0, made.stderr
         plain, whole = check(primary), check(primary, "--data")

@@ -13,7 +13,7 @@ from contextlib import ExitStack, contextmanager
 import pytest
 
 from tests.bench import restarts
-from tests.released.released import FIFTH_COMMIT, source
+from tests.released.released import V0_5_EARLY, source
 from tests.support.manual import blocks
 from tests.support.oracle import Redis88
 from tests.support.processes import wait_for
@@ -146,7 +146,7 @@ def test_a_lost_primary_is_replaced_by_a_reused_host():
 @pytest.mark.long
 def test_the_last_release_is_upgraded_node_by_node():
     cluster = Production(**SLOW_SYNC)
-    folders = os.pathsep.join(str(source(FIFTH_COMMIT) / folder) for folder in ("", "nodes", "cli"))
+    folders = os.pathsep.join(str(source(V0_5_EARLY.commit) / folder) for folder in ("", "nodes", "cli"))
     for host in cluster.hosts:
         host.program = ("env", f"PYTHONPATH={folders}", *host.program)
     with cluster, writing(cluster) as application:
