@@ -23,6 +23,10 @@ def test_a_life_notices_an_electable_copy_that_lacks_a_write(monkeypatch, seed, 
         [SmallLife(seed + number).live() for number in range(40)]
 
 
+def test_a_replaced_primary_with_a_slow_disk_answers_for_no_slot_that_its_successor_has_taken():
+    SmallLife(455412337).live()
+
+
 def test_a_primary_with_an_older_disk_and_a_handshake_does_not_serve_beside_its_successor():
     SmallLife(552200454).live()
 

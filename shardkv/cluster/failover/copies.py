@@ -61,7 +61,7 @@ def _slots_without_data(core: Core) -> int:
     """The bus can be ahead of the replication stream, so the slot state says which slots the data cover. There is none
     before the first sync, and none from a primary before 0.5.0. The keys of an offered slot are deleted before the
     state that gives it up."""
-    state, data = core.succession.state, core.data
+    state, data = core.succession.state or core.data.slot_state, core.data
     if why_no_copy(core) or not (state or data.keys or data.silence is not None or is_shard_empty(core)):
         return ALL_SLOTS
     covered = ALL_SLOTS if state is None else reduce(or_, state.taking.values(), state.slots)

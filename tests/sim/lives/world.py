@@ -224,11 +224,12 @@ class LivingWorld(MigratingWorld):
 
     def _check_electable_copies(self, shard):
         """The assertion of ``quorum.pml``: a copy that most acceptors would let lead has every revealed write. Only a
-        reply or a new record can break it. A copy whose comparison is pending may not serve."""
+        reply or a new record can break it. A copy whose comparison is pending may not serve. A disk from when its
+        node was alone is a cluster of its own."""
         offset, write = self._revealed[shard]
         for name in self.up():
             store, view = self.stores[name], self.view(name)
-            if view.me.shard_id != shard or store.log[offset : offset + 1] == [write]:
+            if view.me.shard_id != shard or not view.shard_mates or store.log[offset : offset + 1] == [write]:
                 continue
             views, shown = [self.last_view(other) for other in self.hosts], (Copy(view.myself, store.copy_id),)
             backers = {
