@@ -3,10 +3,12 @@
 groups:
   - name: shardkv-failures
     rules:
+      # A node that is alone and has no slots was removed or has not joined yet. It counts only if all are like that.
       - alert: ShardkvClusterDown
         expr: >-
-          min by (job) (redis_cluster_state) == 0
-          or min by (job) (redis_cluster_slots_assigned) < 16384
+          min by (job) (redis_cluster_state unless (redis_cluster_known_nodes == 1 and redis_cluster_slots_assigned == 0)) == 0
+          or min by (job) (redis_cluster_slots_assigned > 0) < 16384
+          or max by (job) (redis_cluster_slots_assigned) == 0
           or max by (job) (redis_cluster_slots_fail) > 0
         for: 1m
         labels: { severity: critical }

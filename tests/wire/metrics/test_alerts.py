@@ -83,6 +83,7 @@ def series(layout, changes):
 
 
 THREE = "a1* b1* c1*"
+ALONE = {"redis_cluster_state": 0, "redis_cluster_slots_assigned": 0, "redis_cluster_known_nodes": 1}
 CASES = [
     (THREE, {}, ""),
     ("a1* a2* a3* a1 a2 a3", {}, ""),
@@ -116,6 +117,9 @@ CASES = [
     (THREE, {"redis_cluster_slots_fail": 1}, "ClusterDown"),
     (THREE, {"redis_cluster_state": 0}, "ClusterDown"),
     (THREE, {"redis_cluster_slots_assigned": 16383}, "ClusterDown"),
+    ("a1* b1* c1* d2", ALONE, ""),
+    ("a1*", ALONE, "ClusterDown"),
+    (THREE, ALONE | {"redis_cluster_known_nodes": 3}, "ClusterDown"),
     (THREE, {"redis_durability_refusing": 1}, "QuorumNotMet"),
     (THREE, {"redis_aof_last_write_status": 0}, "DiskFailing"),
     (THREE, {"redis_rdb_last_bgsave_status": 0}, "DiskFailing"),
