@@ -109,3 +109,17 @@ def test_blessed_keys_stay_and_may_exceed_the_limit_by_a_quarter(kv: EngineClien
     assert kv("EXISTS", *(f"b{each}" for each in range(number))) == number
     kv.pipeline(*(["BLESS", "CLEAR", f"b{each}", "NO-EVICT"] for each in range(number)))
     assert kv("SET", "k", 1) == "OK"
+
+
+def test_reads_do_not_search_again_for_what_only_a_blessing_holds(kv: EngineClient, monkeypatch) -> None:
+    kv.pipeline(*(["SET", number, "x" * 1000] for number in range(100)))
+    add_blessed(kv, 0)
+    kv("CONFIG", "SET", "maxmemory", 1, "maxmemory-policy", "volatile-lru")
+    for _ in range(40):
+        kv("GET", 1)
+    with monkeypatch.context() as patch:
+        patch.setattr("shardkv.state.keys.eviction.RESTING_SECONDS", float("inf"))
+        patch.setattr("shardkv.keyspace.sampling.Drawing.choose", lambda *_: pytest.fail("it searches"))
+        assert kv("GET", 1) == "x" * 1000
+    kv("BLESS", "CLEAR", "b0", "NO-EVICT")
+    assert kv("EXISTS", "b0") == 0
