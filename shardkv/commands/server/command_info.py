@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import cache
 from typing import Any, Final
 
@@ -78,12 +79,8 @@ def _spec_reply(spec: KeySpec) -> dict[bytes, Any]:
     return {b"flags": SetReply(use_names(spec.use)), b"begin_search": where, b"find_keys": how}
 
 
-@cache
 def info_entry(entry: Command) -> list[Any]:
-    """A command's COMMAND INFO entry: ten items, of which the last lists its subcommands.
-
-    Cached, because every cluster client requests all entries when it connects.
-    """
+    """A command's COMMAND INFO entry: ten items, of which the last lists its subcommands."""
     categories = [name for name in CATEGORIES if name in entry.categories]
     categories += sorted(entry.categories.difference(CATEGORIES))
     subcommands = [info_entry(child) for child in entry.subcommands.values()]
@@ -99,6 +96,12 @@ def info_entry(entry: Command) -> list[Any]:
     ]
 
 
+@cache
+def _encoded(describe: Callable[[Command], Any], entry: Command, *, resp3: bool) -> Encoded:
+    """The result is kept, because cluster clients and redis-cli request all entries when they connect."""
+    return Encoded(encode(describe(entry), resp3))
+
+
 def _named(ctx: Context, name: bytes) -> Command | None:
     """Look up a command by name, ignoring case. Subcommands are written as ``config|get``."""
     return ctx.commands.names.table.get(name.decode("latin-1").lower())
@@ -106,7 +109,7 @@ def _named(ctx: Context, name: bytes) -> Command | None:
 
 def command_(ctx: Context) -> list[Any]:
     """Returns details of all commands."""
-    return [info_entry(entry) for entry in ctx.commands.names.table.top]
+    return [_encoded(info_entry, entry, resp3=ctx.resp3) for entry in ctx.commands.names.table.top]
 
 
 # COMMAND is both a command and a container, which the decorators cannot express.
@@ -145,12 +148,8 @@ def command_info(ctx: Context, *names: bytes) -> list[Any]:
     """Returns details of some commands, or of all."""
     if not names:
         return command_(ctx)
-    found = {name: _named(ctx, name) for name in names}
-    shown = {name: None if entry is None else info_entry(entry) for name, entry in found.items()}
-    if len(shown) < len(names):  # a repeated name is encoded once
-        encoded = {name: Encoded(encode(entry, ctx.resp3)) for name, entry in shown.items()}
-        return [encoded[name] for name in names]
-    return list(shown.values())
+    found = (_named(ctx, name) for name in names)
+    return [None if entry is None else _encoded(info_entry, entry, resp3=ctx.resp3) for entry in found]
 
 
 # ---- COMMAND DOCS
@@ -217,7 +216,7 @@ def _arguments(args: tuple[Arg, ...], specs: int, seen: list[int]) -> list[dict[
 def command_docs(ctx: Context, *names: bytes) -> dict[bytes, Any]:
     """Returns the documentation of some commands, or of all."""
     found = [_named(ctx, name) for name in dict.fromkeys(names)] if names else ctx.commands.names.table.top
-    return {entry.name.encode(): docs_entry(entry) for entry in found if entry is not None}
+    return {entry.name.encode(): _encoded(docs_entry, entry, resp3=ctx.resp3) for entry in found if entry is not None}
 
 
 # ---- COMMAND LIST
