@@ -34,3 +34,15 @@ def test_info_keysizes_counts_many_keys_in_the_background(kv: EngineClient, monk
     kv("SET", "c", 1)
     kv.wait(2500)
     assert kv("INFO", "keysizes").splitlines()[1:] == ["db0_distrib_strings_sizes:1=2", "keysizes_age_seconds:3"]
+
+
+def test_only_a_request_by_name_hurries_the_count(kv: EngineClient, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("shardkv.state.keys.key_sizes._WAITED_KEYS", 1)
+    sizes = kv.engine.keys.sizes
+    sizes.in_background = True
+    kv("MSET", "a", 1, "b", 1)
+    for section, is_hurried in (("all", False), ("keysizes", True), ("all", True)):
+        kv("INFO", section)
+        assert (sizes.counting, sizes.is_wanted_soon) == (True, is_hurried)
+    sizes.step(lambda: False)
+    assert not sizes.is_wanted_soon

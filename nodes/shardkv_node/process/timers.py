@@ -107,13 +107,14 @@ async def adapt_databases(engine: Engine) -> None:
 
 
 async def count_key_sizes(engine: Engine) -> None:
-    """Continue the count that INFO keysizes has begun, in a tenth of the time."""
+    """Continue the count that INFO keysizes has begun, in a tenth of the time. A count for INFO ALL gets a two
+    hundredth, because monitoring asks for that all day."""
     sizes = engine.keys.sizes
     sizes.in_background = True
     while True:
         if not sizes.step(_spent_in(TIDY_STEP_SECONDS)):
             await poll(REST_SECONDS, lambda: sizes.counting)
-        await trio.sleep(9 * TIDY_STEP_SECONDS)
+        await trio.sleep((9 if sizes.is_wanted_soon else 199) * TIDY_STEP_SECONDS)
 
 
 async def sweep_clients(reactor: Reactor) -> None:

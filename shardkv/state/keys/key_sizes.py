@@ -42,6 +42,7 @@ class KeySizes:
         self._counted_at: int | None = None
         self._histograms: Histograms = {}
         self.in_background = False  #: a node calls ``step`` while there is a count
+        self.is_wanted_soon = False  #: a client has asked for this section by name during the present count
 
     @property
     def counting(self) -> bool:
@@ -64,12 +65,16 @@ class KeySizes:
             return {}, -1
         return self._histograms, 0 if state == self._counted_in else (self._time.now - self._counted_at) // 1000 + 1
 
+    def hurry(self) -> None:
+        """Let the present count take a greater share of the node's time than it does for monitoring."""
+        self.is_wanted_soon = self.counting
+
     def step(self, spent: Callable[[], bool]) -> bool:
         """Continue the count until ``spent()``. Returns whether there is more to do."""
         for _ in self._walk or ():
             if spent():
                 return True
-        self._walk = None
+        self._walk, self.is_wanted_soon = None, False
         return False
 
     def _count(self, state: object) -> Iterator[None]:

@@ -343,7 +343,7 @@ def render(ctx: Context, sections: Iterable[str]) -> str:
     """The text of INFO. ``sections`` are lower-case section or module names, ``default``, ``all`` or ``everything``.
     Unknown names are ignored."""
     wanted: set[str] = set()
-    for name in list(sections) or ["default"]:
+    for name in (named := list(sections)) or ["default"]:
         wanted.update(_GROUPS.get(name, (name,)))
     if ctx.statistics.instruments.hot_keys.latest is None:
         wanted.discard("hotkeys")
@@ -357,6 +357,8 @@ def render(ctx: Context, sections: Iterable[str]) -> str:
         if name in wanted:
             fields = SECTIONS[title](ctx, facts)
             texts.append(_module_text(title, fields) if name == "modules" else f"# {title}\r\n{field_lines(fields)}")
+    if "keysizes" in named:
+        ctx.keys.sizes.hurry()
     if ctx.session.mode is Mode.ENDPOINT and ctx.sharding.sharded and not wanted.isdisjoint(MERGED_SECTIONS):
         assert ctx.sharding.cluster is not None
         texts.append(lacking(ctx.sharding.cluster.view.size - 1))
