@@ -12,7 +12,7 @@ import trio
 
 from shardkv.extensions import SharedField
 from shardkv.persist.aof.checksums import Checksum, RunningChecksum
-from shardkv.persist.aof.flushing import ALWAYS, Flushing, Sync
+from shardkv.persist.aof.flushing import ALWAYS, NEVER, Flushing, Sync
 from shardkv.persist.aof.marks import MarkWriter, ResumePoint
 from shardkv.persist.aof.records import Recorder
 from shardkv.persist.aof.state import AofState
@@ -322,6 +322,22 @@ class AofWriter:
             if self.flushing.synced == self.flushing.size and not self.unwritten:
                 return
             await self.sync_in_background(force=True)
+
+    async def sync_on_demand(self) -> bool:
+        """Take a step towards the fsync that clients wait for, and return False if there is none to take. One fsync
+        serves all who wait when it begins. They wait for their turn while fsyncs are off or failing."""
+        self.commit()
+        state = self.state
+        is_off = self._config.appendfsync == NEVER or self._paused or state.write_fault or state.sync_fault
+        if is_off or not (self.is_open and self.synced.is_in_demand):
+            return False
+        if state.syncing or self.unwritten:
+            await trio.sleep(POLL_SECONDS)
+        elif self.flushing.synced == self.flushing.size:
+            self.confirm_if_clean()
+        else:
+            await self.sync_in_background(force=True)
+        return True
 
     async def sync_in_background(self, *, force: bool = False) -> None:
         """Fsync in a thread if that is due or forced, and close retired files."""

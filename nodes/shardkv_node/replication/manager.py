@@ -56,6 +56,8 @@ class ReplicationManager:
             self.client.before_replacing = self._retention.before_full_sync
         self._synced = engine.replication.propagation.synced
         self._synced.on_progress = self._serve_waits_soon
+        self._synced.on_demand = self._sync_soon
+        self._is_syncing = False
         self._could_not_log = False
         self.role_changed: Callable[[], None] = lambda: None
         engine.replication.downstream.transport = self
@@ -99,6 +101,25 @@ class ReplicationManager:
         self._could_not_log = self.client.cannot_log
         self._replication.tick()
         self._reactor.flush_woken()
+
+    def _sync_soon(self) -> None:
+        if not self._is_syncing and self._synced.is_in_demand:
+            self._is_syncing = True
+            start_task(self.sender.nursery, "Syncing the AOF for WAITAOF", self._sync_on_demand, vital=True)
+            self._reactor.yield_soon()
+
+    async def _sync_on_demand(self) -> None:
+        """A replica tells its primary of each such fsync at once."""
+        told = None
+        try:
+            while await self._append_only.writer.sync_on_demand() or told != self._synced.on_disk:
+                if told != self._synced.on_disk:
+                    told = self._synced.on_disk
+                    if self._replication.is_replica and self._replication.linked:
+                        self._replication.acknowledge(told.offset)
+                await trio.lowlevel.checkpoint()
+        finally:
+            self._is_syncing = False
 
     def _serve_waits_soon(self) -> None:
         """An fsync can end in the middle of a round, so the clients in WAITAOF get their replies after it."""

@@ -12,6 +12,7 @@ from ...declaration.grammar import block, flag, integer, maybe, one_of, value
 from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
+from ...persist.aof import synced
 from ...replication import comparison
 from ...replication.primary import Phase, Replica
 from ...replication.replica import FOLLOWS, READS, READS_8_12, READS_EXTENDED, TAIL_ONLY
@@ -243,11 +244,17 @@ def _set_slot_state(ctx: Context, packed: bytes) -> None:
     ctx.propagate()
 
 
+def _sync_aof(ctx: Context, _: bytes) -> None:
+    """A client of the primary waits in WAITAOF."""
+    ctx.replication.propagation.synced.demand()
+
+
 _FROM_PRIMARY: Final[dict[bytes, Callable[[Context, bytes], None]]] = {
     ledger.FIELD: _apply_to_ledger,
     revisions.FIELD: _set_revisions,
     slot_state.FIELD: _set_slot_state,
     comparison.FIELD: answer_as_replica,
+    synced.FIELD: _sync_aof,
 }
 
 
@@ -370,6 +377,10 @@ def waitaof(ctx: Context, local: int, count: int, timeout: bytes) -> Any:
         return [here, there]
     deadline = ctx.now + milliseconds if milliseconds else None
     reply = ctx.block((), deadline, lambda ctx: None, [here, there])
+    if here < local:
+        replication.propagation.synced.demand()
+    if there < count:
+        replication.downstream.ask_for_fsync()
     replication.acks.wait(ctx.session, count, local)
     return reply
 

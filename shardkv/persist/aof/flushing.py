@@ -1,8 +1,8 @@
 """Decides when the AOF is written and fsynced (``appendfsync``).
 
 The buffer is written once per round, before that round's replies are sent. With ``always`` it is also fsynced first.
-With ``everysec`` a thread fsyncs once a second. A write could block during that fsync, so it is postponed, for at most
-two seconds. Times are monotonic seconds; positions are byte offsets in the current file.
+With ``everysec`` a thread fsyncs once a second, and for WAITAOF. A write could block during that fsync, so it is
+postponed, for at most two seconds. Times are monotonic seconds; positions are byte offsets in the current file.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from ...extensions import SharedField
 
 ALWAYS: Final = "always"
 EVERYSEC: Final = "everysec"
+NEVER: Final = "no"
 
 #: Under everysec a write waits no longer than this for the thread.
 PATIENCE: Final = 2.0

@@ -11,6 +11,11 @@ from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from ...extensions import SharedField
+from ...resp.request_bytes import pack_request
+
+#: With ``REPLCONF ACK 0 FIELD 1`` a primary asks its replicas for an fsync. Redis and versions before 0.11.0 ignore it.
+FIELD: Final = b"shardkv-fsync"
+FSYNC_REQUEST: Final = pack_request((b"REPLCONF", b"ACK", b"0", FIELD, b"1"))
 
 
 class SyncPoint(NamedTuple):
@@ -26,7 +31,7 @@ _NOTHING: Final = SyncPoint(-1, 0)
 class SyncedWrites:
     """One node's progress. ``offset`` returns its current replication offset."""
 
-    __slots__ = ("_gap", "_offset", "has_gap", "on_disk", "on_progress", "period")
+    __slots__ = ("_gap", "_offset", "has_gap", "on_demand", "on_disk", "on_progress", "period", "wanted")
 
     def __init__(self, offset: Callable[[], int]) -> None:
         self._offset = offset
@@ -34,7 +39,19 @@ class SyncedWrites:
         self.period: SharedField[int] = 1
         self.on_disk = _NOTHING  #: a restart after a power cut finds all writes up to here
         self.has_gap = True  #: the files may lack a write, so no fsync counts until they have a new base
+        self.wanted = -1  #: the latest period that a client waits for
         self.on_progress: Callable[[], None] = lambda: None
+        self.on_demand: Callable[[], None] = lambda: None
+
+    def demand(self) -> None:
+        """Ask for an fsync of all writes so far, without waiting for its turn."""
+        self.wanted = self.period
+        self.on_demand()
+
+    @property
+    def is_in_demand(self) -> bool:
+        """Whether a client waits for an fsync that can count."""
+        return self.on_disk.period < self.wanted and not self.has_gap
 
     def end_period(self) -> SyncPoint:
         """Call before an fsync or a rewrite begins that covers all writes so far."""

@@ -13,6 +13,7 @@ from ...config import Config
 from ...errors import ReplyError
 from ...extensions import SharedField
 from ...keyspace.database import Database
+from ...persist.aof.synced import FSYNC_REQUEST
 from ...replication.history import History
 from ...replication.primary import Primary, Replica, Rules
 from ...replication.stream import GETACK
@@ -249,6 +250,11 @@ class Downstream:
             return
         if self.primary.replicas and not self._readiness.is_replica:
             self.flush(ask=True)
+
+    def ask_for_fsync(self) -> None:
+        """Have the replicas fsync their AOFs now, and acknowledge that."""
+        if self.primary.replicas:
+            self.feed_raw(FSYNC_REQUEST)
 
     def quorum_refusal(self) -> ReplyError | None:
         """The error for reads and writes while ``durability quorum`` cannot be guaranteed, or None."""

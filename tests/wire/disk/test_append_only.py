@@ -414,6 +414,20 @@ def test_only_one_node_writes_an_aof(folder: Path) -> None:
                 assert three("SET", "k", "v") == "OK"
 
 
+def test_waitaof_starts_the_fsync_here_and_on_a_replica() -> None:
+    """At one fsync a second, these writes would take longer than the limit of a test."""
+    with Node(**LOGGED) as node, Node(**LOGGED, replicaof=f"{node.host} {node.port}") as replica:
+        with node.client() as client:
+            for number in range(1, 400):
+                assert client.pipeline([["INCR", "n"], ["WAITAOF", 1, 1, 0]]) == [number, [1, 1]]
+            assert client("WAITAOF", 1, 2, 1) == [1, 1]
+        replica.kill()
+        node.kill()
+        replica.start()
+        with replica.client() as client:
+            wait_for(lambda: client("GET", "n") == b"399")
+
+
 def test_waitaof_waits_for_an_fsync_or_for_the_end_of_the_aof() -> None:
     with Node(**LOGGED, appendfsync="no") as node, node.client() as client, node.client() as other:
         assert client.pipeline([["INCR", "n"], ["WAITAOF", 1, 0, 150]]) == [1, [0, 0]]
