@@ -60,9 +60,9 @@ def tend_readable_slots(core: Core) -> None:
 def _slots_without_data(core: Core) -> int:
     """The bus can be ahead of the replication stream, so the slot state says which slots the data cover. There is none
     before the first sync, and none from a primary before 0.5.0. The keys of an offered slot are deleted before the
-    state that gives it up."""
+    state that gives it up. Without any key, only a link to the primary shows that the node has not lost them."""
     state, data = core.succession.state or core.data.slot_state, core.data
-    if why_no_copy(core) or not (state or data.keys or data.silence is not None or is_shard_empty(core)):
+    if why_no_copy(core) or not (data.keys or data.silence is not None):
         return ALL_SLOTS
     covered = ALL_SLOTS if state is None else reduce(or_, state.taking.values(), state.slots)
     offers, migrating = ((), core.view.migrating) if state is None else (state.offers, state.migrating)

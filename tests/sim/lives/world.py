@@ -20,7 +20,7 @@ from shardkv.cluster.quorum.in_sync import Copy
 from shardkv.cluster.topology.nodes import SLOTS, bitmap_of, slots_of
 from shardkv.cluster.voters.acceptors import are_majority
 from shardkv.errors import ReplyError
-from tests.sim.durable_world import STEP
+from tests.sim.durable_world import STATE, STEP
 from tests.sim.lives.branches import branches_in
 from tests.sim.migrating_world import MigratingWorld
 from tests.sim.voter_world import Violation, give_voters
@@ -319,7 +319,7 @@ class LivingWorld(MigratingWorld):
     def _count_keys(self, host):
         view = host.machine.view
         if view.my_shard_primary.slots:
-            return super()._count_keys(host)
+            return super()._count_keys(host) * any(key != STATE for key, _ in self.stores[host.name].log)
         return sum(bool(self.values(host.name, key)) for key in self._keys_of(~view.strays))
 
     def _is_transferring(self, host):
