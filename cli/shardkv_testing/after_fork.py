@@ -1,48 +1,37 @@
 """Postpones a part of a fork's hook until ``os.fork`` has returned in the parent.
 
 Python 3.13 counts the parent's threads after the hooks, and warns if one of them has started a thread. It offers no
-later hook. But the main thread makes the interpreter's pending calls as soon as a function of C has returned.
+later hook. But the main thread makes the interpreter's pending calls when it next runs Python code. So a hook that
+is no Python code adds such a call. If a later hook is Python code, the call comes early, and Python warns.
 """
 
 from __future__ import annotations
 
 import ctypes
-import sys
+import logging  # noqa: F401  # its hook is Python code, and must be registered first
 from collections.abc import Callable
-from types import FrameType
+from functools import partial
 from typing import Final
 
 from .atomic import in_main_thread
 
-#: Each call, with the frame that forks and its position.
-_postponed: Final[list[tuple[Callable[[], object], FrameType, int]]] = []
+_postponed: Final[list[Callable[[], object]]] = []
 
 
 def when_fork_has_returned(call: Callable[[], object]) -> None:
-    """An ``after_in_parent`` hook calls this directly. After a fork in another thread, the warning is justified, and
-    the call is made at once."""
-    forking = sys._getframe(1).f_back
-    if forking is None or not in_main_thread():
-        call()
+    """Postpone a call of a hook that was registered before ``last_hook``. After a fork in another thread, the warning
+    is justified, and the call is made at once."""
+    if in_main_thread():
+        _postponed.append(call)
     else:
-        _postponed.append((call, forking, forking.f_lasti))
-        _call_later()
+        call()
 
 
-def _call_later() -> None:
-    if ctypes.pythonapi.Py_AddPendingCall(_PENDING_CALL, None):  # the interpreter's queue is full
-        _postponed.pop()[0]()
-
-
-def _call_if_returned(_: object) -> int:
-    if _postponed:
-        call, forking, position = _postponed[-1]
-        if sys._getframe().f_back is not forking and forking.f_lasti == position:  # this is still inside a hook
-            _call_later()
-        else:
-            _postponed.pop()
-            call()
+def _make_calls(_: object) -> int:
+    while _postponed:
+        _postponed.pop()()
     return 0
 
 
-_PENDING_CALL: Final = ctypes.PYFUNCTYPE(ctypes.c_int, ctypes.c_void_p)(_call_if_returned)
+_PENDING_CALL: Final = ctypes.PYFUNCTYPE(ctypes.c_int, ctypes.c_void_p)(_make_calls)
+last_hook: Final = partial(ctypes.pythonapi.Py_AddPendingCall, _PENDING_CALL, None)

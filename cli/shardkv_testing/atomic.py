@@ -18,6 +18,7 @@ import _thread
 import errno
 import gc
 import signal
+import sys
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
@@ -107,6 +108,8 @@ class Turns:
 
     def _wait(self, signals: _HeldSignals) -> None:
         """Wait until the turn is free. The collector may run meanwhile, or waiting threads would stop it for good."""
+        if sys.is_finalizing():  # Python has stopped the other threads for good.
+            raise OSError(errno.EBUSY, "the engine was busy in another thread when the program ended")
         _collector.resume(signals)
         if self._lock.acquire(True, _TURN_SECONDS):
             self._lock.release()

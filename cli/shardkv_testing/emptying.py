@@ -10,6 +10,7 @@ from __future__ import annotations
 import gc
 import os
 import shutil
+import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
@@ -39,8 +40,6 @@ _FORGET_HISTORY: Final = (
 )
 #: CONFIG GET finds these only by their full names.
 _HIDDEN_OPTIONS: Final = tuple(name for name, option in Config.names.items() if option.hidden or option.guarded)
-#: A pipeline may block several times. A client that still blocks after so many timeouts is a worker's loop.
-_UNBLOCK_ROUNDS: Final = 10
 _WRITING_FILES: Final = ("rdb_bgsave_in_progress", "aof_rewrite_in_progress", "aof_rewrite_scheduled")
 
 
@@ -80,8 +79,11 @@ class InitialState:
 
     def _has_application(self) -> bool:
         """Whether a client is idle or subscribed. One that the last test has dropped may be garbage that is still
-        connected, so each new connection causes a collection."""
+        connected, so each new connection causes a collection. pytest keeps the variables of a failed test for a
+        debugger until the next one runs."""
         if not self._idle_clients() <= self._kept_clients:
+            for name in ("last_exc", "last_type", "last_value", "last_traceback"):
+                vars(sys).pop(name, None)
             gc.collect()
         self._kept_clients = self._idle_clients()
         return bool(self._kept_clients)
@@ -148,14 +150,10 @@ class _Node:
         )
 
     def end_requests(self) -> None:
-        """Let blocked requests time out, because a client would send them again on a new connection. Close the
-        connections that cannot be unblocked, and those with an open transaction."""
-        for _ in range(_UNBLOCK_ROUNDS):
-            if not (busy := list(filter(_is_in_request, self.clients()))):
-                return
-            for client in busy:
-                if not self.request("CLIENT", "UNBLOCK", client["id"]):
-                    self.request("CLIENT", "KILL", "ID", client["id"], "FLAGS", "b" if "b" in client["flags"] else "x")
+        """Close the connections that are blocked or have an open transaction, as a new process would. A worker that
+        waits without a timeout expects that, but no empty reply."""
+        for flag in "bx":
+            self.request("CLIENT", "KILL", "FLAGS", flag)
 
     def restore_options(self) -> None:
         """Undo CONFIG SET."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import sys
 from collections import deque
 from collections.abc import Callable, Mapping
 from math import inf
@@ -180,7 +181,7 @@ class EngineHost:
 
     def disconnect(self, client: Client) -> None:
         """A client has closed its connection."""
-        if client.ended or self.forked:
+        if client.ended or self.forked or sys.is_finalizing():
             return
         if self.turns.inside:
             self._leaving.append(client)

@@ -18,7 +18,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 from weakref import WeakValueDictionary
 
-from .after_fork import when_fork_has_returned
+from .after_fork import last_hook, when_fork_has_returned
 from .listener import READ_SIZE, relay, shut_down
 from .platforms import at_fork
 from .sockets import EngineSocket
@@ -221,3 +221,4 @@ def _accept(channel: Socket, hosts: dict[int, EngineHost]) -> bool:
 
 
 at_fork(before=_before_fork, after_in_parent=_in_parent, after_in_child=_in_child)
+at_fork(after_in_parent=last_hook)

@@ -116,12 +116,37 @@ if __name__ == "__main__":
     assert said == "11 1 50000000 12\n"
 
 
+@pytest.mark.parametrize("hook", ["int", "lambda: None"])
+def test_a_fork_is_served_while_its_parent_only_waits_for_it(hook):
+    code = f"""
+import os, shardkv
+client = shardkv.client()
+os.register_at_fork(after_in_parent={hook})
+os._exit(os.waitstatus_to_exitcode(os.waitpid(os.fork() or os._exit(client.incrby("a", 7)), 0)[1]))
+"""
+    assert subprocess.run([sys.executable, "-c", code], timeout=120, check=False).returncode == 7
+
+
+def test_a_program_ends_although_a_stopped_thread_has_the_engine():
+    code = """
+import threading, shardkv
+engine = shardkv.InProcess()
+client, has_turn = engine.client(), threading.Event()
+client.ping()
+work = lambda: has_turn.set() or threading.Event().wait()
+threading.Thread(target=engine._host.turns.run, args=[work], daemon=True).start()
+has_turn.wait()
+"""
+    subprocess.run([sys.executable, "-c", code], timeout=120, check=True)
+
+
 def test_an_engine_has_no_thread_during_a_fork():
-    """Python 3.13 warns of any thread that it finds after the hooks. Here the last hook counts them."""
+    """Python 3.13 warns of any thread that it finds after the hooks. Here the last hook counts them, without any
+    Python code."""
     code = """
 import os, sys, threading, time, shardkv
 client, counts, children = shardkv.client(), [], []
-os.register_at_fork(after_in_parent=lambda: counts.append(len(sys._current_frames())))
+os.register_at_fork(after_in_parent=map(counts.append, map(len, iter(sys._current_frames, None))).__next__)
 worker = threading.Thread(target=client.ping)
 worker.start(), worker.join()
 reader, writer = os.pipe()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import signal
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from unittest import mock
@@ -93,26 +94,30 @@ def test_no_blocked_request_or_open_transaction_reaches_the_next_test(next_test)
     assert [queued.read_response(), queued.read_response()] == [b"OK", b"QUEUED"]
     wait_for(lambda: kept.info("clients")["blocked_clients"] == 2)
     assert next_test().pid == pid
-    assert [each.read_response() for each in (blocked, twice, twice)] == [None] * 3
     assert (kept.rpush("jobs", 1), kept.llen("jobs")) == (1, 1)
-    with pytest.raises(redis.ConnectionError):
-        queued.read_response()
+    for each in (blocked, twice, queued):
+        with pytest.raises(redis.ConnectionError):
+            each.read_response()
 
 
-def test_a_worker_that_blocks_in_a_loop_goes_on(next_test):
+def test_a_worker_that_waits_without_a_timeout_reconnects_and_goes_on(next_test):
     server = next_test()
-    kept, worker = server.client(), server.client(retry=None, socket_timeout=60)
-
-    def take_a_job():
-        while (job := worker.blpop("jobs", 0)) is None:
-            pass
-        return job
-
+    kept, worker = server.client(), server.client(socket_timeout=60)
     with ThreadPoolExecutor(1) as threads:
-        job = threads.submit(take_a_job)
+        job = threads.submit(worker.blpop, "jobs", 0)
         wait_for(lambda: kept.info("clients")["blocked_clients"])
         next_test().request("RPUSH", "jobs", 1)
         assert job.result()[1] == b"1"
+
+
+def test_the_subscriber_of_a_failed_test_is_no_application(next_test, monkeypatch):
+    subscriber = next_test().client().pubsub()
+    subscriber.subscribe("news")
+    assert subscriber.get_message(timeout=60)
+    monkeypatch.setattr(sys, "last_value", AssertionError(subscriber), raising=False)
+    del subscriber
+    assert next_test().request("PUBLISH", "news", "x") == 0
+    sys.last_value = None
 
 
 def test_a_node_is_replaced_after_what_no_command_undoes(next_test):
