@@ -153,7 +153,7 @@ class ClusterPort(Protocol):
         """Replicated or loaded data has changed ``Sharding.slot_state``."""
 
     def copy_changed(self) -> None:
-        """Tell the machine at once that this node's data have a new copy ID."""
+        """Tell the machine at once that this node's data have a new copy ID, or follow its primary again."""
 
     def why_give_no_sync(self, *, replaces_data: bool) -> str:
         """The error with which this node refuses a replica now; empty if there is none. ``replaces_data``: the replica

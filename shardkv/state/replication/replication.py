@@ -352,6 +352,8 @@ class Replication:
         self.sync_refusal, self.is_resync_ordered = "", False
         if self.feed_in is not None:
             self.feed_in.restart()
+        if self._sharding.cluster is not None:
+            self._sharding.cluster.copy_changed()
         self.announce_copy()
         self.configure()
 
