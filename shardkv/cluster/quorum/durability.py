@@ -26,6 +26,7 @@ The proof assumes the following:
 
 - An acceptor never loses a record while it keeps its ID. A reset or an empty disk keeps the records or gives it a new
   ID (``membership/identity.py``). An older disk breaks this, and ``membership/rollbacks.py`` notices only some.
+- Without a voter list, no nodes join while others are cut off. Those would count a majority of fewer nodes.
 - The clocks' rates differ by less than 5 %, and no clock stands still with its host.
 - No operator forces a leader with TAKEOVER, forces voters, or gives up a member (``membership/given_up.py``).
 - If all members restart, the disk of at least one has every acknowledged write. ``appendfsync always`` ensures that.

@@ -18,7 +18,7 @@ from shardkv.cluster.orders import AddSlots, Replicate, SetConfigEpoch
 from shardkv.cluster.quorum.durability import is_fit
 from shardkv.cluster.quorum.in_sync import Copy
 from shardkv.cluster.topology.nodes import SLOTS, bitmap_of, slots_of
-from shardkv.cluster.voters.acceptors import are_majority
+from shardkv.cluster.voters.acceptors import acceptors, are_majority
 from shardkv.errors import ReplyError
 from tests.sim.durable_world import STATE, STEP
 from tests.sim.lives.branches import branches_in
@@ -232,6 +232,8 @@ class LivingWorld(MigratingWorld):
             if view.me.shard_id != shard or not view.shard_mates or store.log[offset : offset + 1] == [write]:
                 continue
             views, shown = [self.last_view(other) for other in self.hosts], (Copy(view.myself, store.copy_id),)
+            if any(len(acceptors(each)) > len(acceptors(view)) for each in views):
+                continue  # Without a voter list, the proof assumes that all nodes have heard of the new ones.
             backers = {
                 each.myself
                 for each in views
