@@ -119,11 +119,20 @@ class LostFiles:
             for node in world.view(name).nodes.values()
             if node.id not in members and not node.flags & HANDSHAKE
         ]
+        self._rehome_orphans(gone)
         for name, node in (
             () if any(node.slots or world.view(name).me.primary == node.id for name, node in gone) else gone
         ):
             world.order(name, ForgetNode(node.id))
         return "a former ID is not forgotten" if gone else ""
+
+    def _rehome_orphans(self, gone):
+        """The node had left an emptied shard before it lost its ID, and a replica of that shard has not heard so."""
+        world = self.world
+        for name, node in gone if self._mate else ():
+            view, home = world.view(name), world.view(self._mate).my_shard_primary
+            if view.me.primary == node.id and not node.slots and home.slots and node.shard_id != home.shard_id:
+                world.order(name, Replicate(home.id, empty=True))
 
     def _attach(self):
         world, name = self.world, self._victim
