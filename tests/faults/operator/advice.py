@@ -41,11 +41,15 @@ class Operator:
             if not hosts:  # There is nobody to ask.
                 self._revive([host for host in self.cluster.hosts if not host.is_gone][:1])
                 continue
+            has_member = False
             for host in self.dice.sample(hosts, len(hosts)):
                 code, said = self._check(host)
+                has_member |= "belongs to no cluster" not in said
                 if (code or "Healthy" not in said) and "belongs to no cluster" not in said:
                     break
             else:
+                if not has_member and self._revive(self.cluster.hosts):  # The advice is to ask another host.
+                    continue
                 assert self._is_repaired(), "check calls the cluster healthy, although a trouble remains"
                 return
             assert time.monotonic() < deadline, "the advice does not lead to a healthy cluster"
