@@ -36,6 +36,7 @@ STILL = [f"still:{{{number % TAGS}}}{number}" for number in range(600)]
 CAUSES = re.compile(
     "of the source have moved|has restarted or is another server|the cluster is not healthy|is importing slots"
     "|failed over or moved slots|would undo what somebody else|cannot be reached|closed the connection|LOADING"
+    "|has lost writes that were imported"
 )
 
 

@@ -13,7 +13,17 @@ from tests.released.released import V0_9, V0_10, ReleasedNode
 from tests.support.any_cluster import ask, place
 from tests.support.plain_reads import assert_equal, data_of
 from tests.support.processes import Server
-from tests.wire.admin.test_live_import_comparison import Import, fails, new, old, overflow, run, send, succeeds
+from tests.wire.admin.test_live_import_comparison import (
+    Import,
+    fails,
+    files_in,
+    new,
+    old,
+    overflow,
+    run,
+    send,
+    succeeds,
+)
 
 __all__ = ["new", "old", "run"]  # fixtures
 
@@ -45,7 +55,9 @@ def test_it_resumes_unless_a_client_has_written(
     send(old, "INCR a; DEL b")
     ask(old, "FUNCTION", "LOAD", "REPLACE", f"{library('a')} -- newer")
     send(new, "INCR c; LPOP jobs")
+    files = files_in(tmp_path)
     assert "in 2 key(s): 'c', 'jobs'." in fails(run("--wait"))
+    assert files_in(tmp_path) == files  # The version that began the import can go on with it.
     send(new, "DECR c; RPUSH jobs pay")
     for _ in range(2):
         assert '"copied": 0' in succeeds(run("--wait", "--json"))

@@ -24,7 +24,9 @@ target has there. If that is not the recorded value, the key is in doubt, and th
 same. Between a change and the next comparison the value is not known, and counts as the import's own.
 
 The same rule is applied to all keys (``examination``) before a run first writes, before each copy, before it stops at a
-key, and when an unknown server answers as the target. The keys that the source changes meanwhile are in doubt.
+key, and when an unknown server answers as the target. The keys that the source changes meanwhile are in doubt. It also
+stops the import if the source has lost imported writes (``continuity``). Until the first examination has passed, a run
+changes neither the record nor the position.
 
 A primary that gives slots away deletes their keys, and its stream does not say why. So before a deletion is forwarded,
 the primary is asked for the key. If it redirects because the slot has moved, the import stops.

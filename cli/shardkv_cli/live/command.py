@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -12,13 +14,14 @@ from ..cluster.change_options import confirmed, print_lines
 from ..exits import Failure, run
 from ..render import finish, show
 from .display import Display
+from .dry_run import predict_refusal
 from .examination import Examination
 from .feed import Feed
 from .following import Following, ImportProgress
 from .imported_keys import ImportedKeys, record_path
 from .permit import Permit
-from .plan import ImportPlan, plan_import, usual_position
-from .position import locked
+from .plan import ImportPlan, plan_import, usual_positions
+from .position import InUse, end_position, locked
 from .servers import reach
 from .shard_importer import ShardImporter
 from .source import Shard
@@ -45,38 +48,68 @@ class ImportOptions:
 def import_live(source: Address, outside: Access, to: Address, access: Access, options: ImportOptions) -> None:
     """Copy a server or cluster into another one, and follow it. Raises Failure."""
     access, outside = _with_long_timeout(access), _with_long_timeout(outside)
-    path = options.position or run(lambda: usual_position(source, outside, to, access))
-    plan = run(lambda: plan_import(source, outside, to, access, path))
+
+    def paths() -> list[Path]:
+        return [options.position] if options.position else run(lambda: usual_positions(source, outside, to, access))
+
+    def planned(path: Path) -> ImportPlan:
+        return run(lambda: plan_import(source, outside, to, access, path))
+
+    plan = planned(path := paths()[0])
     print_lines(options.as_json, *_described(plan, source, to))
     if options.dry_run:
+        run(lambda: predict_refusal(plan, outside, access, _permit(plan, path, replace=options.replace)))
         finish("import", "planned", options.as_json, "Nothing was changed (--dry-run).", keys=plan.total)
         return
     confirmed(_question(plan, source, to, replace=options.replace), yes=options.yes)
-    display = Display(plan.total, quiet=options.as_json)
 
     async def go() -> Following:
-        permit = _permit(plan, path, replace=options.replace)
         carriers = await _importers(plan, outside, access, permit)
         following = Following(carriers, outside, plan.position, path, display.update)
 
         def in_step(seen: ImportProgress) -> None:
+            _warn_of_adopted(permit)
             display.in_step(_moment(seen, source, to, options), follows=not options.wait and options.hold is None)
 
         await following.run(wait=options.wait, hold=options.hold, in_step=in_step)
         return following
 
-    lock = locked(path)
-    try:
-        with display:
-            following = run(go)
+    with ExitStack() as locks:
+        plan = planned(path := _lock_one(paths(), locks))  # Another import may have run since the question.
+        permit = _permit(plan, path, replace=options.replace)
+        try:
+            with Display(plan.total, quiet=options.as_json) as display:
+                following = run(go)
+        finally:
+            _warn_of_adopted(permit)
         _conclude(following, source, to, path, options)
-    finally:
-        lock.release()
+
+
+def _lock_one(paths: Sequence[Path], locks: ExitStack) -> Path:
+    """Lock the first position file that is not in use. The last is the source's own, so it must be free anyway. Raises
+    Failure."""
+    *preferred, own = paths
+    locks.callback(locked(own).release)
+    for path in preferred:
+        with suppress(InUse):
+            locks.callback(locked(path).release)
+            return path
+    return own
+
+
+def _warn_of_adopted(permit: Permit) -> None:
+    if permit.adopted and permit.imported.is_saved:
+        show(
+            f"Warning: the target already had {permit.adopted} key(s) with the source's values. They count as imported "
+            "now, so they change or are deleted when the source changes or deletes them.",
+            err=True,
+        )
+        permit.adopted = 0
 
 
 def _permit(plan: ImportPlan, path: Path, *, replace: bool) -> Permit:
     """What the earlier runs have recorded. Raises Failure."""
-    position, imported = plan.position, ImportedKeys(record_path(path))
+    position, imported = plan.position, ImportedKeys(record_path(path), takes_back=replace)
     imported.load(frozenset(position.uncompared))
     imported.has_definitions = position.records_definitions
     if not plan.continues:
@@ -93,7 +126,7 @@ def _conclude(following: Following, source: Address, to: Address, path: Path, op
         raise Failure(f"interrupted: {to} does not have everything yet; the same command resumes from here")
     show(*(f"Warning: {warning}." for warning in following.warnings), err=True)
     if following.held:
-        path.unlink(missing_ok=True)  # A later import starts from scratch, but the record shows what clients delete.
+        end_position(path)  # A later import starts from scratch, but the record shows what clients delete.
         line = (
             f"Nothing is missing. {source} has paused writes for {options.hold:g} s, of which "
             f"{following.pause_left:.1f} are left: switch the clients to {to} now. "
@@ -164,6 +197,7 @@ async def _importers(
             outside,
             shard.scope,
             place=(part.offset, part.database) if part else None,
+            earlier=position.reached,
             permit=permit,
             examination=examination,
         )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Final
 
 from ..client import Reply
@@ -14,7 +15,7 @@ from .servers import RequestBatch
 from .target import Target
 
 LIST_LIBRARIES: Final[Step] = (0, [b"FUNCTION", b"LIST", b"WITHCODE"])
-#: Search indexes are not compared, so they all have this value in the record.
+#: The value in the record of a search index whose definition is not known.
 AN_INDEX: Final = text_value(b"index")
 
 
@@ -48,16 +49,43 @@ async def indexes_of(target: Target) -> set[Name]:
 async def define(target: Target, step: Step) -> None:
     """Apply a change of functions or of search indexes. Raises Failure and UnsupportedChange."""
     async with target.permit.defining:
-        parcels = batches_of(step)
-        if flushes_functions(step[1]):
-            parcels[:0] = deleting(name for _, name in await libraries_of(target))
-        for parcel in parcels:
-            if not parcel.names:
-                await target.everywhere(parcel.steps[0], must_know=True)
-            elif parcel.names[0][0] == LIBRARIES:
-                await _change_library(target, parcel)
-            else:
-                await _change_index(target, parcel)
+        await _define(target, step)
+
+
+async def _define(target: Target, step: Step) -> None:
+    parcels = batches_of(step)
+    if flushes_functions(step[1]):
+        parcels[:0] = deleting(name for _, name in await libraries_of(target))
+    for parcel in parcels:
+        if not parcel.names:
+            await target.everywhere(parcel.steps[0], must_know=True)
+        elif parcel.names[0][0] == LIBRARIES:
+            await _change_library(target, parcel)
+        else:
+            await _change_index(target, parcel)
+
+
+async def define_indexes(target: Target, requests: Sequence[list[bytes]]) -> None:
+    """Apply a snapshot's search definitions. The source may have redefined an imported index since the last copy, and
+    then that index is created anew. Raises Failure and UnsupportedChange."""
+    permit = target.permit
+    created = {(INDEXES, words[1]): _definition(words) for words in requests if _creates_index(words)}
+    async with permit.defining:  # No other shard may drop an index before it has its aliases and synonyms.
+        for name in filter(permit.has_created, await indexes_of(target)):
+            if name not in created:
+                permit.warnings.add(f"the target keeps {described(name)}, which the source lacks")
+            elif not permit.imported.fits(name, created[name], 0):
+                await _define(target, (0, [b"FT._DROPINDEXIFX", name[1]]))
+        for words in requests:
+            await _define(target, (0, words))
+
+
+def _creates_index(words: list[bytes]) -> bool:
+    return words[0].upper() == b"FT._CREATEIFNX"
+
+
+def _definition(words: list[bytes]) -> Value:
+    return text_value(b"\0".join(words[2:]))
 
 
 async def _change_library(target: Target, parcel: RequestBatch) -> None:
@@ -69,14 +97,18 @@ async def _change_library(target: Target, parcel: RequestBatch) -> None:
         raise refusal([name])
     if Verdict.WRITE in verdicts:
         await _write(target, name, step)
-    permit.imported.note({name: value})
+        permit.imported.note({name: value})
+    elif versions == [None]:
+        permit.imported.note({name: None})
+    else:
+        permit.imported.leave([name])
 
 
 async def _change_index(target: Target, parcel: RequestBatch) -> None:
     """Create or drop an index. One that the target has already stays as it is, and remains somebody else's."""
     (name,), (step,), permit = parcel.names, parcel.steps, target.permit
-    value = AN_INDEX if step[1][0].upper() == b"FT._CREATEIFNX" else None
-    if name not in await indexes_of(target) or permit.is_untouched(name, AN_INDEX):
+    value = _definition(step[1]) if _creates_index(step[1]) else None
+    if name not in await indexes_of(target) or permit.has_created(name):
         await _write(target, name, step)
         permit.imported.note({name: value})
     else:

@@ -5,10 +5,12 @@ Each shard reads its keys on both sides, and reports them here. None of them wri
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from time import time
 
 from ..exits import Failure
 from .changes import LIBRARIES, Change, Name
+from .continuity import Continuity
 from .defining import AN_INDEX, LIST_LIBRARIES, indexes_of, libraries_in, libraries_of
 from .imported_keys import State
 from .older_records import presume_definitions
@@ -27,9 +29,13 @@ class Examination:
         self._conflicts: set[Name] = set()
         self._is_recognized = False  #: the target's ids or one of its values show that the import has written to it
         self._presumed: set[Name] = set()  #: the values that are the import's own only if the target is recognized
-        self._lost: set[Name] = set()  #: the imported keys that a source with an unknown history lacks
+        self._lost: set[Name] = set()  #: the imported keys whose last state only the target may have
+        self._is_set_back = False  #: a primary of the source has lost writes
+        self._libraries: dict[Name, set[Value]] = {}  #: the target's
+        #: The libraries of each primary of the source, or None if it does not list them.
+        self._offered: dict[Primary, tuple[set[Name] | None, Continuity]] = {}
 
-    async def begin(self, primary: Primary, target: Target, keyless: Sequence[Change]) -> None:
+    async def begin(self, primary: Primary, target: Target, keyless: Sequence[Change], continuity: Continuity) -> None:
         """Look at what belongs to no shard. ``keyless``: the changes without keys that the shard holds back. Raises
         SourceChanged and Failure."""
         imported = self._permit.imported
@@ -41,13 +47,13 @@ class Examination:
             imported.note({name: AN_INDEX for name in indexes if imported.state(name) is State.CHANGING})
             await self._forget_if_emptied(target, [*libraries, *indexes])
             imported.note_seen([*libraries, *indexes])
-            for title, code in libraries_in(answer[0], "the source") if isinstance(answer, list) else ():
-                name, value = (LIBRARIES, title), text_value(code)
+            reply = answer[0] if isinstance(answer, list) else None
+            offered = {(LIBRARIES, title): text_value(code) for title, code in libraries_in(reply, "the source")}
+            self._libraries = libraries
+            self._offered[primary] = set(offered) if isinstance(reply, list) else None, continuity
+            for name, value in offered.items():
                 for there in libraries.get(name) or [None]:
-                    if there == value:
-                        self.note_equal({name: there})
-                    else:
-                        self.note_difference(name, value, there)
+                    self.judge({name: value}, {name: there}, continuity)
 
     async def _forget_if_emptied(self, target: Target, definitions: list[Name]) -> None:
         """A target that has none of the imported keys was flushed, or has restarted empty. The import begins anew."""
@@ -58,36 +64,66 @@ class Examination:
             permit.caught_up = False
             permit.emptied += 1
 
-    def note_equal(self, values: Mapping[Name, Value | None]) -> None:
-        """Both sides have these values."""
-        self._is_recognized = self._is_recognized or any(values.values())
-        self._permit.imported.note(values)
+    def judge(
+        self, values: Mapping[Name, Value | None], found: Mapping[Name, Value | None], continuity: Continuity
+    ) -> Collection[Name]:
+        """A primary of the source has ``values``, and the target has what was ``found``. Returns the equal ones."""
+        equal = {name: found[name] for name, value in values.items() if equal_at(time() * 1000, value, found[name])}
+        for name in values.keys() - equal.keys():
+            self._note_difference(name, values[name], found[name], continuity)
+        self._is_recognized = self._is_recognized or any(equal.values())
+        self._permit.count_adopted(name for name, there in equal.items() if there is not None)
+        self._permit.imported.note(equal)
+        return equal
 
-    def note_difference(self, name: Name, value: Value | None, there: Value | None, *, is_lost: bool = False) -> None:
-        """The source has ``value``, and the target has ``there``. ``is_lost``: the source lacks the key, and nothing
-        shows that it has deleted it."""
+    def _note_difference(self, name: Name, value: Value | None, there: Value | None, continuity: Continuity) -> None:
         permit = self._permit
         is_marked = there is not None and permit.imported.fits(name, there, soon())
         self._is_recognized = self._is_recognized or is_marked
         verdict = Verdict.LEAVE if permit.replace else permit.verdict(name, value, there)
         if verdict is Verdict.STOP:
             self._conflicts.add(name)
-        elif verdict is Verdict.WRITE and not equal_at(soon(), None, there):
-            if not is_marked:
+        elif verdict is Verdict.WRITE:
+            if not (is_marked or equal_at(soon(), None, there)):
                 self._presumed.add(name)
-            if is_lost and permit.caught_up:
+            if permit.caught_up and self._may_lose(name, value, there, continuity):
                 self._lost.add(name)
+                self._is_set_back = self._is_set_back or continuity is Continuity.SET_BACK
+
+    def _may_lose(self, name: Name, value: Value | None, there: Value | None, continuity: Continuity) -> bool:
+        """Whether copying the source's value may undo a write that the source no longer has."""
+        if continuity is Continuity.INTACT or equal_at(soon(), value, there):
+            return False
+        if continuity is Continuity.UNKNOWN:
+            return value is None
+        imported = self._permit.imported
+        is_back = imported.state(name) is State.DELETED and imported.fits(name, value, soon())
+        return is_back or not equal_at(soon(), None, there)
+
+    def _judge_libraries_that_the_source_lacks(self) -> None:
+        lists = [names for names, _ in self._offered.values() if names is not None]
+        if lists and len(lists) == len(self._offered):
+            worst = max(continuity for _, continuity in self._offered.values())
+            for name in set(self._libraries).difference(*lists):
+                for there in self._libraries[name]:
+                    self._note_difference(name, None, there, worst)
+        self._libraries = {}
 
     def conclude(self) -> None:
         """Raises Failure unless the import may write."""
+        self._judge_libraries_that_the_source_lacks()
         if conflicts := self._conflicts | (set() if self._is_recognized else self._presumed):
             raise refusal(conflicts)
         if self._lost:
+            cause = (
+                "has lost writes that were imported, in a restart or a failover"
+                if self._is_set_back
+                else "has restarted or is another server, and lacks keys that were imported"
+            )
             raise Failure(
-                "the source has restarted or is another server, and lacks keys that were imported. The target may have "
-                f"the last copy of {counted(self._lost)}. To import another server, name another file with --position. "
-                "To delete these keys, run the import again with --replace"
+                f"the source {cause}. The target may have the last copy of {counted(self._lost)}. To import another "
+                "server, name another file with --position. To delete these keys or give them the source's values, "
+                "run the import again with --replace"
             )
         self._is_recognized = False
         self._presumed.clear()
-        self._permit.imported.complete()

@@ -35,6 +35,8 @@ RESERVE: Final = 0.5
 SHORT_ROUND_SECONDS: Final = 0.25
 #: How long the last comparison may take after Ctrl-C.
 STOP_SECONDS: Final = 30.0
+#: How long a run that ends waits for the answers to its last changes.
+WIND_DOWN_SECONDS: Final = 5.0
 POLL_SECONDS: Final = 0.01
 
 
@@ -111,7 +113,8 @@ class Following:
     async def run(self, *, wait: bool, hold: float | None, in_step: Callable[[ImportProgress], None]) -> None:
         """Follow until cancelled; with ``wait``, until the target is in sync; with ``hold``, until it has the last
         writes after pausing the source for that many seconds. ``in_step`` is called once. Raises Failure."""
-        self.save()  # from here on the target may have data
+        for gauge in self._gauges:
+            gauge.carrier.before_writing = self.save
         try:
             await self._follow(wait=wait, hold=hold, in_step=in_step)
         except BaseExceptionGroup as group:
@@ -131,21 +134,35 @@ class Following:
                     nursery.start_soon(gauge.carrier.run)
                     nursery.start_soon(self._measure, gauge)
                 nursery.start_soon(self._save_on)
-                nursery.start_soon(self._stop_on_signal, nursery.cancel_scope)
-                standing = await self._until(lambda seen: seen.in_step)
-                in_step(standing)
-                if hold is not None:
-                    await self._hold(hold)
-                elif wait:
-                    await self._verify()
-                else:
-                    self._following = True
-                    await self._until(lambda _: not self._following)
-                    with trio.move_on_after(STOP_SECONDS):
-                        await self._verify()
-                nursery.cancel_scope.cancel()
+                with trio.CancelScope() as work:
+                    nursery.start_soon(self._stop_on_signal, work)
+                    await self._work(wait=wait, hold=hold, in_step=in_step)
             finally:
-                self.save()
+                try:
+                    await self._wind_down()
+                finally:
+                    self.save()
+            nursery.cancel_scope.cancel()
+
+    async def _work(self, *, wait: bool, hold: float | None, in_step: Callable[[ImportProgress], None]) -> None:
+        in_step(await self._until(lambda seen: seen.in_step))
+        if hold is not None:
+            await self._hold(hold)
+        elif wait:
+            await self._verify()
+        else:
+            self._following = True
+            await self._until(lambda _: not self._following)
+            with trio.move_on_after(STOP_SECONDS):
+                await self._verify()
+
+    async def _wind_down(self) -> None:
+        """Let the changes in flight finish. Otherwise the next run would take any value of their keys for its own."""
+        with trio.move_on_after(WIND_DOWN_SECONDS):
+            while True:
+                if not [gauge for gauge in self._gauges if not gauge.carrier.wind_down()]:
+                    return
+                await trio.sleep(POLL_SECONDS)
 
     def _note_caught_up(self) -> None:
         """From now on, clients may be using the target."""
@@ -168,7 +185,9 @@ class Following:
             self.save()
 
     def save(self) -> None:
-        """Save the position. Raises Failure."""
+        """Save the position, unless the run may still be refused. Raises Failure."""
+        if not self._permit.imported.is_saved:
+            return
         parts = []
         for gauge in self._gauges:
             place, carrier = gauge.carrier.place, gauge.carrier
@@ -176,13 +195,17 @@ class Following:
                 self._permit.sources.add(carrier.feed.history)
                 parts.append(Part(gauge.shard.slots, carrier.feed.history, *place))
         permit = self._permit
+        reached = [gauge.carrier.reached for gauge in self._gauges if gauge.carrier.reached]
+        if len(reached) < len(self._gauges):  # The other shards are about to end their examination.
+            reached[:0] = self.position.reached
         self.position = replace(
             self.position,
             followed=permit.caught_up,
             parts=tuple(parts),
             servers=tuple(sorted(permit.servers)),
             sources=tuple(sorted(permit.sources)),
-            uncompared=() if permit.imported.has_values else self.position.uncompared,
+            reached=tuple(dict(reached).items()),
+            uncompared=(),
         )
         write_position(self._path, self.position)
 

@@ -16,7 +16,7 @@ from ..files.rdb_walk import readable
 from ..server_texts import Error, says
 from .changes import LIBRARIES
 from .defining import LIST_LIBRARIES, define, libraries_in
-from .permit import Permit
+from .permit import Permit, Verdict
 from .reading import text_value
 from .servers import Servers
 from .target import Target
@@ -30,8 +30,8 @@ _ARRIVAL_SECONDS: Final = 0.3
 async def match_functions(
     sources: Sequence[Address], outside: Access, targets: Sequence[Address], access: Access, permit: Permit
 ) -> list[str]:
-    """Make sure that each primary of the target has the source's libraries. Returns warnings. Raises Failure, also if
-    somebody else has changed one."""
+    """Make sure that each primary of the target has the source's libraries, and none that was imported and that the
+    source has deleted. Returns warnings. Raises Failure, also if somebody else has changed one."""
     for attempt in range(ATTEMPTS):
         try:
             versions = {library for source in sources for library in await _libraries(source, outside)}
@@ -44,15 +44,23 @@ async def match_functions(
             found = [await _libraries(target, access) for target in targets]
             permit.imported.note({(LIBRARIES, name): text_value(code) for name, code in found[0] & versions})
         lacking = {name for libraries in found for name in wanted.keys() - dict(libraries & versions)}
-        if not lacking:
-            others = {name for libraries in found for name, _ in libraries} - wanted.keys()
+        others = {(name, code) for libraries in found for name, code in libraries if name not in wanted}
+        deleted = {
+            name
+            for name, code in others
+            if permit.verdict((LIBRARIES, name), None, text_value(code)) is not Verdict.LEAVE
+        }
+        if not (lacking or deleted):
             return [
-                f"the target keeps the function library '{readable(name)}', which the source lacks" for name in others
+                f"the target keeps the function library '{readable(name)}', which the source lacks"
+                for name in dict(others)
             ]
         if not attempt:
             await trio.sleep(_ARRIVAL_SECONDS)
             continue
         async with aclosing(Servers(targets[0], access, False, list(targets))) as servers:
+            for name in deleted:
+                await define(Target(servers, permit), (0, [b"FUNCTION", b"DELETE", name]))
             for name in lacking:
                 await define(Target(servers, permit), (0, [b"FUNCTION", b"LOAD", wanted[name]]))
     raise Failure("the function libraries of the target keep differing from those of the source")

@@ -54,10 +54,13 @@ def _hash(name: Name) -> bytes:
 
 
 class ImportedKeys:
-    """The record, which outlives the process. The methods raise Failure on disk errors."""
+    """The record, which outlives the process. Its file does not change before ``complete``. The methods raise Failure
+    on disk errors. ``takes_back``: a released key with the source's value counts as imported again."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, *, takes_back: bool = False) -> None:
         self._path = path
+        self._takes_back = takes_back
+        self.is_saved = False  #: changes go to the file
         self._entries: dict[bytes, bytes] = {}  #: the state and the mark, by hash
         self._deleted: OrderedDict[bytes, None] = OrderedDict()  #: the oldest first
         self._unseen: set[bytes] = set()  #: the names of earlier runs that this one has not come across
@@ -85,18 +88,16 @@ class ImportedKeys:
         listed in its position file as changed."""
         if not self._path.exists():
             return
-        with self._disk_errors(), self._path.open("r+b") as file:
+        with self._disk_errors(), self._path.open("rb") as file:
             self.has_names, self.has_values = True, file.read(len(_HEADER)) == _HEADER
             size = _ENTRY_BYTES if self.has_values else _HASH_BYTES
             file.seek(len(_HEADER) * self.has_values)
-            while len(entry := file.read(size)) == size:
+            while len(entry := file.read(size)) == size:  # A killed run may have left a part of one.
                 if not self.has_values:
                     entry += bytes((State.CHANGING if entry.hex() in uncompared else State.NAMED,)) + NO_MARK
                 if entry[_HASH_BYTES] >= len(_STATES):
                     raise Failure(f"{self._path} is damaged; delete it, or name another file with --position")
                 self._put(entry[:_HASH_BYTES], entry[_HASH_BYTES:])
-                self._saved += 1
-            file.truncate(file.tell() - len(entry))  # a run was killed while it wrote
         self._unseen = self._entries.keys() - self._deleted
 
     def release(self) -> None:
@@ -105,13 +106,14 @@ class ImportedKeys:
         self._start_with({key: released for key in self._entries if key not in self._deleted})
 
     def keep_only(self, names: Iterable[Name]) -> None:
-        """Forget all other names."""
+        """Forget all other names, and all that were released."""
         kept = {key: self._entries[key] for key in map(_hash, names) if key in self._entries}
-        self._start_with({key: entry for key, entry in kept.items() if key not in self._deleted})
+        self._start_with({key: entry for key, entry in kept.items() if entry[0] not in (State.DELETED, State.RELEASED)})
 
     def complete(self) -> None:
-        """Save a record that was rebuilt."""
-        if not self.has_values:
+        """Save the record, and all its later changes. Call this once the import may write."""
+        if not self.is_saved:
+            self.is_saved = True
             self._rewrite()
 
     def claim(self, names: Iterable[Name]) -> None:
@@ -122,7 +124,7 @@ class ImportedKeys:
         self._save({key: changing + old[1:] for key, old in entries.items() if old[0] != State.CHANGING}, durably=True)
 
     def note(self, values: Mapping[Name, Value | None]) -> None:
-        """Record what the target has under these names, which is what the source has."""
+        """Record what the target has under these names, which is what the source has. A released key stays so."""
         entries = {}
         for name, value in values.items():
             old = self._entries.get(key := _hash(name), _NO_ENTRY)
@@ -130,9 +132,16 @@ class ImportedKeys:
             if value is None:
                 if old[0] not in (State.UNKNOWN, State.DELETED):
                     entries[key] = bytes((State.DELETED,)) + old[1:]
+            elif old[0] == State.RELEASED and not self._takes_back:
+                continue
             elif old[0] != State.WRITTEN or not has_payload(old[1:], value):
                 entries[key] = bytes((State.WRITTEN,)) + mark_of(value)
         self._save(entries)
+
+    def leave(self, names: Collection[Name]) -> None:
+        """Record that what the target has under these names is not the import's."""
+        self.note_seen(names)
+        self.note({name: None for name in names if self.state(name) is not State.RELEASED})
 
     def note_seen(self, names: Iterable[Name]) -> None:
         """The target has these names."""
@@ -155,7 +164,7 @@ class ImportedKeys:
     def _save(self, entries: Mapping[bytes, bytes], *, durably: bool = False) -> None:
         for key, entry in entries.items():
             self._put(key, entry)
-        if not (entries and self.has_values):
+        if not (entries and self.is_saved):
             return
         self._saved += len(entries)
         if self._saved > 3 * len(self._entries) + DELETED_MAX:
@@ -171,7 +180,9 @@ class ImportedKeys:
         self._entries = entries
         self._deleted.clear()
         self._unseen = set(entries)
-        self._rewrite()
+        self.has_names = self.has_values = True
+        if self.is_saved:
+            self._rewrite()
 
     def _rewrite(self) -> None:
         content = bytearray(_HEADER)

@@ -48,6 +48,7 @@ class KeyScan:
         if place:
             lacking = await self._primary.lacking(names)
             names = [name for name in lacking if self._imported.state(name) not in (State.UNKNOWN, State.RELEASED)]
+            self._imported.note_seen(set(lacking).difference(names))
             self.kept += len(lacking) - len(names)
         rounds.add(names)
         self._cursor = cursor

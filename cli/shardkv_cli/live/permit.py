@@ -2,12 +2,13 @@
 
 1. It never deletes what it has not written.
 2. It stops before it would overwrite or delete what somebody else has written, unless it has ``--replace``.
-3. Only what clients can see is a difference. A value that is equal on both sides counts as imported.
+3. Only what clients can see is a difference. A value that is equal on both sides counts as imported, unless a
+   cutover has released its key.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from heapq import nsmallest
@@ -46,6 +47,7 @@ class Permit:
     sources: set[str] = field(default_factory=set)  #: the same for the source
     has_restarted: bool = False  #: the target has restarted or failed over, and may have lost deletions
     emptied: int = 0  #: how often this run has found that the target has lost all imported keys
+    adopted: int = 0  #: the keys that somebody else has written, and that count as imported because they were equal
     warnings: set[str] = field(default_factory=set)
     #: All shards write the same function libraries and search indexes, so they take turns.
     defining: trio.Lock = field(default_factory=trio.Lock)
@@ -54,7 +56,9 @@ class Permit:
         """The rule, for a name under which the source has ``value`` and the target has ``there``."""
         if value is None and (there is None or not self._has_written(name, there)):
             return Verdict.LEAVE
-        if self.replace or self.is_untouched(name, there) or equal_at(time() * 1000, value, there):
+        if self.replace or self.is_untouched(name, there):
+            return Verdict.WRITE
+        if equal_at(time() * 1000, value, there) and self.imported.state(name) is not State.RELEASED:
             return Verdict.WRITE
         return Verdict.LEAVE if equal_at(soon(), value, there) else Verdict.STOP
 
@@ -71,6 +75,23 @@ class Permit:
     def should_exist(self, name: Name) -> bool:
         """Whether an import has written this name, or may have."""
         return not self.imported.has_names or self.imported.state(name) not in (State.UNKNOWN, State.DELETED)
+
+    def may_conflict(self, name: Name, there: Value | None) -> bool:
+        """Whether the source's value under this name can stop a copy."""
+        return there is not None or not self.imported.has_names or self.imported.state(name) is not State.UNKNOWN
+
+    def has_created(self, index: Name) -> bool:
+        """Whether a search index that the target has is the import's. Indexes are not compared."""
+        state = self.imported.state(index)
+        return state in (State.WRITTEN, State.CHANGING) or (state is State.DELETED and self.has_restarted)
+
+    def count_adopted(self, names: Iterable[Name]) -> None:
+        """The target has these keys, which are about to be recorded as imported."""
+        self.adopted += sum(name[0] >= 0 and not self.should_exist(name) for name in names)
+
+    def note_runs(self, runs: set[str]) -> None:
+        """The target's primaries have these run ids."""
+        self.has_restarted = self.has_restarted or not runs <= self.servers
 
     def _has_written(self, name: Name, there: Value) -> bool:
         state = self.imported.state(name)

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import dataclasses
+import os
 from contextlib import suppress
 from dataclasses import dataclass
-from glob import escape
 from pathlib import Path
 from time import time
 
@@ -15,8 +15,9 @@ from ..access import Access
 from ..address import Address
 from ..client import connect
 from ..cluster.view import parse_info
-from ..exits import Unchanged
-from .position import Position, read_position, usual_path
+from ..exits import Failure, Unchanged
+from .imported_keys import record_path
+from .position import Position, ended_path, read_any_position, read_position, usual_path
 from .servers import Servers, ids_of, keys_by_database, reach
 from .source import Source, examine
 
@@ -60,7 +61,7 @@ async def plan_import(source: Address, outside: Access, to: Address, access: Acc
     there = await _contents(target, access, max(seen.keys, default=0))
     if there.runs & seen.runs:
         raise Unchanged(f"{source} and {to} are the same server")
-    earlier = read_position(path, to, target.members)
+    earlier = read_position(path, to, target.members, there.runs)
     ids = tuple(sorted(there.ids))
     if earlier is None or not _is_from(earlier, source, seen):
         position = Position(str(source), str(to), False, (), ids, tuple(sorted(seen.runs)))
@@ -70,6 +71,7 @@ async def plan_import(source: Address, outside: Access, to: Address, access: Acc
         parts=earlier.parts if _fits(earlier, seen) else (),
         servers=earlier.servers or (ids if _has_run_since(path, there) else ()),
         sources=earlier.sources or tuple(part.history for part in earlier.parts),
+        reached=earlier.reached or tuple((part.history, part.offset) for part in earlier.parts),
     )
     return ImportPlan(seen, target, position, there.keys, continues=True)
 
@@ -81,16 +83,26 @@ def _has_run_since(path: Path, there: _Contents) -> bool:
     return False
 
 
-async def usual_position(source: Address, outside: Access, to: Address, access: Access) -> Path:
-    """The default position file. An earlier run may have named other nodes. Raises Failure."""
-    seen, members = await examine(source, outside), (await reach(to, access)).members
-    for member in (to, *members):
-        plain = usual_path(member)
-        for path in (plain, *sorted(plain.parent.glob(f"{escape(plain.stem)}-from-*.json"))):
-            earlier = read_position(path, to, members)
+async def usual_positions(source: Address, outside: Access, to: Address, access: Access) -> list[Path]:
+    """The default position file. An earlier run may have named other nodes. For a new import the plain name comes first
+    if it is free, and is followed by the one to use if another source is just taking it. Raises Failure."""
+    seen, target = await examine(source, outside), await reach(to, access)
+    runs, plain = (await _contents(target, access, 0)).runs, usual_path(to)
+    is_free = read_any_position(_owner_file(plain)) is None
+    others = {path.with_suffix("") for path in plain.parent.glob("import-*.json.keys")}
+    others.update(plain.parent.glob("import-*.json"))
+    # An import that is under way goes before one that has ended.
+    for path in sorted((plain, *sorted(others)), key=lambda each: _owner_file(each) != each):
+        with suppress(Failure):  # A damaged file may be that of any import.
+            earlier = read_position(_owner_file(path), to, target.members, runs)
             if earlier is not None and _is_from(earlier, source, seen):
-                return path
-    return usual_path(to, source)
+                return [path]
+    return [*[plain] * is_free, usual_path(to, source)]
+
+
+def _owner_file(path: Path) -> Path:
+    """The file that tells which import a position file and its record belong to."""
+    return ended_path(path) if not os.path.exists(path) and os.path.exists(record_path(path)) else path
 
 
 def _is_from(earlier: Position, source: Address, seen: Source) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
@@ -40,6 +40,7 @@ class Position:
     sources: tuple[str, ...] = ()
     uncompared: tuple[str, ...] = ()
     records_definitions: bool = True  #: versions before 0.10.0 recorded no function libraries and search indexes
+    reached: tuple[tuple[str, int], ...] = ()  #: for each shard, since 0.11.0; see ``continuity``
 
     def part(self, slots: Ranges) -> Part | None:
         """The part for the primary with these slots."""
@@ -47,8 +48,8 @@ class Position:
 
 
 def usual_path(target: Address, source: Address | None = None) -> Path:
-    """The default position file for an import into ``target``. Before 0.11.0 its name lacked the source. Raises
-    Failure."""
+    """The default position file for an import into ``target``. The name with a ``source`` is for further sources.
+    Raises Failure."""
     home = os.environ.get("XDG_STATE_HOME") or "~/.local/state"
     name = "-from-".join(str(place).replace(":", "-").strip("[]") for place in (target, source) if place)
     try:
@@ -57,9 +58,34 @@ def usual_path(target: Address, source: Address | None = None) -> Path:
         raise Failure("there is no home directory for the position: name a file with --position") from None
 
 
-def read_position(path: Path, target: Address, members: Sequence[Address] = ()) -> Position | None:
-    """An earlier run's position, or None. It may have named another of the target's ``members``. Raises Failure for
-    an invalid file."""
+def ended_path(path: Path) -> Path:
+    """Where a cutover moves a position file. There it only tells whose keys the record has."""
+    return path.with_name(f"{path.name}.done")
+
+
+def end_position(path: Path) -> None:
+    """Move the position file away after a cutover. Raises Failure."""
+    try:
+        path.replace(ended_path(path))
+    except FileNotFoundError:
+        pass
+    except OSError as error:
+        raise _no_place(path, error) from None
+
+
+def read_position(
+    path: Path, target: Address, members: Sequence[Address] = (), runs: Collection[str] = ()
+) -> Position | None:
+    """An earlier run's position, or None. It may have named another of the target's ``members``, or used another name
+    for a server with one of these run ids. Raises Failure for an invalid file."""
+    position = read_any_position(path)
+    if position is None or position.target in map(str, (target, *members)):
+        return position
+    return position if set(runs).intersection(position.servers) else None
+
+
+def read_any_position(path: Path) -> Position | None:
+    """The position in a file, for whichever target. Raises Failure for an invalid file."""
     try:
         document = json.loads(path.read_bytes())
         parts = [
@@ -71,7 +97,8 @@ def read_position(path: Path, target: Address, members: Sequence[Address] = ()) 
             tuple(map(str, document.pop(name, ()))) for name in ("servers", "sources", "uncompared")
         )
         document.pop("alone", None)  # Versions before 0.11.0 noted whether the target was empty.
-        position = Position(**document, parts=tuple(parts), servers=servers, sources=sources, uncompared=uncompared)
+        document["reached"] = tuple((str(history), int(offset)) for history, offset in document.get("reached", ()))
+        return Position(**document, parts=tuple(parts), servers=servers, sources=sources, uncompared=uncompared)
     except FileNotFoundError:
         return None
     except OSError as error:
@@ -80,11 +107,14 @@ def read_position(path: Path, target: Address, members: Sequence[Address] = ()) 
         raise Failure(
             f"{path} is not the position of an import; delete it, or name another file with --position"
         ) from None
-    return position if position.target in map(str, (target, *members)) else None
 
 
 def _no_place(path: Path, error: OSError) -> Failure:
     return Failure(f"the position cannot be saved in {path}: {error.strerror} (--position names another file)")
+
+
+class InUse(Failure):
+    """Another import has locked a position file."""
 
 
 def locked(path: Path) -> FileLock:
@@ -93,7 +123,7 @@ def locked(path: Path) -> FileLock:
         path.parent.mkdir(parents=True, exist_ok=True)
         return FileLock(path)
     except BlockingIOError:
-        raise Failure(f"another import uses {path}: stop it first, or name another file with --position") from None
+        raise InUse(f"another import uses {path}: stop it first, or name another file with --position") from None
     except OSError as error:
         raise _no_place(path, error) from None
 
@@ -107,5 +137,6 @@ def write_position(path: Path, position: Position) -> None:
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         write_atomically(path, json.dumps(asdict(position), indent=1).encode(), 0o600)
+        ended_path(path).unlink(missing_ok=True)
     except OSError as error:
         raise _no_place(path, error) from None

@@ -22,7 +22,6 @@ from .servers import (
     RequestBatch,
     Servers,
     error_in,
-    ids_of,
     is_temporary,
     keys_by_database,
     page_in,
@@ -71,10 +70,10 @@ class Primary:
         (info,) = await self.ask(_INFO)
         return await self._offset_in(info)
 
-    async def ids(self) -> set[str]:
-        """Its run id and replication ids. It keeps one of them unless it restarts without a snapshot."""
+    async def identity(self) -> str:
+        """The part of its INFO that has its run id and its replication ids."""
         (info,) = await self.ask((0, [b"INFO", b"server", b"replication"]))
-        return ids_of(text_of(info))
+        return text_of(info)
 
     async def statistics(self) -> tuple[int, str]:
         """Its replication offset, and its INFO commandstats at that offset."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from itertools import chain, islice
 from time import time
@@ -18,7 +19,8 @@ from ..module_data import requests_for
 from .blessings import BlessingCopier
 from .changes import Change, Cutter, Name, Place, Treatment, UnsupportedChange, deleted_by, shown, written_by
 from .compaction_rules import Compactions, refuse_losing_rules
-from .defining import define
+from .continuity import Continuity, Reached, continuity_of
+from .defining import define, define_indexes
 from .definitions import deletes_unnamed_keys
 from .doubts import Doubts
 from .examination import Examination
@@ -31,7 +33,7 @@ from .primary import Primary, SourceChanged
 from .reading import Value, equal_at
 from .rounds import Rounds
 from .sending import agrees, batch_of
-from .servers import PORTION, RequestBatch, Servers, is_temporary
+from .servers import PORTION, RequestBatch, Servers, ids_of, is_temporary
 from .snapshot import Restores
 from .target import Target
 from .vector_updates import VectorUpdates
@@ -48,7 +50,8 @@ LAST_READ_SECONDS: Final = 5.0
 
 
 class ShardImporter:
-    """``scope``: the primary's slots, None for a standalone server. ``place``: where an earlier run stopped."""
+    """``scope``: the primary's slots, None for a standalone server. ``place``: where an earlier run stopped.
+    ``earlier``: what that run had reached, in any shard."""
 
     def __init__(
         self,
@@ -58,6 +61,7 @@ class ShardImporter:
         scope: frozenset[int] | None,
         *,
         place: Place | None,
+        earlier: Sequence[Reached],
         permit: Permit,
         examination: Examination,
     ) -> None:
@@ -71,6 +75,15 @@ class ShardImporter:
         self.kept = 0  #: the target's own keys
         self.target = target
         self.whole = False  #: all was copied and compared
+        self.reached: Reached | None = None  #: None until an examination has passed
+        self.before_writing: Callable[[], None] = lambda: None  #: called whenever an examination has passed
+        self._earlier = earlier
+        self._continuity = Continuity.INTACT  #: as of the last examination
+        #: Like ``reached``, for the stream that was parsed. Pings do not count, since losing them does no harm.
+        self._parsed: Reached = feed.history, min(feed.received, dict(earlier).get(feed.history, feed.received))
+        self._is_following = False  #: it is in a turn that applies the stream
+        self._examination_is_open = True  #: the stream may be of a source that the import will refuse
+        self._is_ending = False  #: it begins no more turns
         self._target = Target(target, permit)
         self._primary = Primary(feed, access, clustered=scope is not None, scope=scope)
         self._imported = permit.imported
@@ -126,10 +139,17 @@ class ShardImporter:
         """Whether keys have changed since they were compared."""
         return bool(self._rounds.changed or self._rounds.left or self._changes or self._doubts)
 
+    def wind_down(self) -> bool:
+        """Begin nothing new. Returns whether the changes in flight have been answered."""
+        self._is_ending = True
+        self.feed.news.set()
+        return not self._is_following
+
     async def run(self) -> None:
-        """Until cancelled. Raises Failure."""
+        """Until it is cancelled or has wound down. Raises Failure."""
+        is_quiet = False
         try:
-            while True:
+            while not self._is_ending:
                 try:
                     await self._turn()
                 except SourceChanged:
@@ -137,17 +157,20 @@ class ShardImporter:
                 except UnsupportedChange as error:
                     self._cutter = None  # a run that resumed would only meet the same command again
                     raise Failure(f"{error}; run the import again") from None
+            is_quiet = not (self._target.was_disconnected or self in self._examination.awaited)
         finally:
             with trio.CancelScope(shield=True):
                 with trio.move_on_after(LAST_READ_SECONDS), suppress(Failure):
-                    await self._record_last_changes()
+                    await self._record_last_changes(is_quiet=is_quiet)
                 await self._target.servers.aclose()
                 await self._primary.aclose()
 
-    async def _record_last_changes(self) -> None:
-        """Read the keys that were changed and not compared, so that the next run notices a client's writes to them."""
-        unanswered = {name for change in self._under_way for name in change.names}.union(self._doubts)
-        names = self._rounds.changed.union(self._rounds.left).intersection(self._target.gate.recent) - unanswered
+    async def _record_last_changes(self, *, is_quiet: bool) -> None:
+        """Read the keys that were changed and not compared, so that the next run notices a client's writes to them.
+        ``is_quiet``: no write is on its way, not even for a key in doubt."""
+        names = self._rounds.changed.union(self._rounds.left, self._doubts).intersection(self._target.gate.recent)
+        if not is_quiet:
+            names -= {name for change in self._under_way for name in change.names}.union(self._doubts)
         left = [name for name in names if self._imported.state(name) is State.CHANGING]
         if not left or self._target.distrusted:
             return
@@ -177,7 +200,11 @@ class ShardImporter:
             else:
                 self.permit.servers |= self._target.ids
         else:
-            await self._follow()
+            self._is_following = True
+            try:
+                await self._follow()
+            finally:
+                self._is_following = False
 
     async def _follow(self) -> None:
         """Apply the stream, and take a step with the keys in doubt and with the comparison. Raises SourceChanged."""
@@ -187,6 +214,8 @@ class ShardImporter:
             del self._later[0]
         await self._advance()
         self.feed.acknowledge(self.offset)
+        if self._is_ending:
+            return
         if self._doubts:
             await self._recopy()
         if self in self._examination.awaited:
@@ -219,6 +248,7 @@ class ShardImporter:
         entries = iter(restores)
         first = list(islice(entries, 1))  # The database in which the stream continues is known by then.
         self._cutter = Cutter(snapshot.offset, restores.selected)
+        self._parsed = snapshot.history, snapshot.offset
         await self._examine()
         self._emptied = self.permit.emptied
         parcels: list[RequestBatch] = []
@@ -234,8 +264,7 @@ class ShardImporter:
         await self._restore(parcels)
         for code in restores.libraries:
             await define(self._target, (0, [b"FUNCTION", b"LOAD", b"REPLACE", code]))
-        for request in requests_for(restores.module_data, replace=False):
-            await define(self._target, (0, request))
+        await define_indexes(self._target, requests_for(restores.module_data, replace=False))
         self._compare_all_again()  # That also finds the keys of an earlier copy that the source has deleted since.
         self.copying = False
 
@@ -254,6 +283,9 @@ class ShardImporter:
             raise SourceChanged
         assert self._cutter is not None
         self._changes += self._cutter.feed(self.feed.take())
+        self._parsed = self.feed.history, self._changes[-1].end if self._changes else self._parsed[1]
+        if not self._examination_is_open:
+            self.reached = self._parsed
         if self._cutter.ack_wanted:
             self._cutter.ack_wanted = False
             self.feed.acknowledge(self.offset)
@@ -389,6 +421,8 @@ class ShardImporter:
             return
         wanted = {name: values[name] for name, verdict in verdicts.items() if verdict is Verdict.WRITE}
         await refuse_losing_rules(wanted, self._primary, self.target)
+        if not self.permit.replace:
+            self.permit.count_adopted(name for name, value in wanted.items() if value and found[name])
         written = await self._target.write(wanted)
         await self._blessings.copy(written, self._primary, self._target)
         for name, there in written.items():
@@ -399,11 +433,19 @@ class ShardImporter:
                     "it, the target's clock is wrong, or the target cannot hold this value"
                 )
         self._settle(written)
-        self._settle({name: None for name in found if name not in wanted})
+        self._leave({name: values[name] for name in found if name not in wanted})
 
     def _settle(self, values: dict[Name, Value | None]) -> None:
-        """Record that the target has these values as it should. None also stands for a value that is not imported."""
+        """Record that the target has these values as it should."""
         self._imported.note(values)
+        self._tick_off(values)
+
+    def _leave(self, values: dict[Name, Value | None]) -> None:
+        """Record that these values of the source are not imported."""
+        self._imported.leave(values)
+        self._tick_off(values)
+
+    def _tick_off(self, values: dict[Name, Value | None]) -> None:
         for name, value in values.items():
             if name in self._doubts:
                 self._doubts.settle(name)
@@ -465,7 +507,7 @@ class ShardImporter:
             self._imported.claim(self._target.gate.recent)
             self._rounds.changed.update(self._target.gate.recent)
             self._target_runs = self._target.runs
-        self.permit.has_restarted = self.permit.has_restarted or not self._target.runs <= self.permit.servers
+        self.permit.note_runs(self._target.runs)
 
     def _now(self) -> Place:
         """The position up to which the target has everything."""
@@ -476,23 +518,24 @@ class ShardImporter:
         """Compare source and target at the same stream position. Raises SourceChanged."""
         values = await self._read(names)
         found = await self._target.read([name for name in values if name not in self._doubts])
-        equal = {name: there for name, there in found.items() if self._is_equal(name, values[name], there)}
+        equal = {name: there for name, there in found.items() if equal_at(time() * 1000, values[name], there)}
+        for name, there in found.items():
+            self._count(name, values[name], there, is_equal=name in equal)
         self._settle(equal)
         await self._blessings.copy(equal, self._primary, self._target)
 
-    def _is_equal(self, name: Name, value: Value | None, there: Value | None) -> bool:
+    def _count(self, name: Name, value: Value | None, there: Value | None, *, is_equal: bool) -> None:
         """Count a comparison. A key that differs is in doubt, unless it stays as it is."""
         self.compared += 1
-        if equal_at(time() * 1000, value, there):
-            return True
+        if is_equal:
+            return
         if value is None and self.permit.verdict(name, value, there) is Verdict.LEAVE:
             if self._scan is not None:
                 self._scan.kept += 1
-            self._settle({name: None})
+            self._leave({name: None})
         else:
             self.differed += not equal_at(soon(), value, there)  # The clocks may differ.
             self._doubts.add(name, self._now())
-        return False
 
     # ---- the examination
 
@@ -501,6 +544,7 @@ class ShardImporter:
         counts as the comparison of all keys. Raises Failure if the import may not go on, and SourceChanged."""
         awaited = self._examination.awaited
         awaited.add(self)
+        self._examination_is_open = True
         self._compare_all_again()
         while awaited:
             try:
@@ -514,6 +558,9 @@ class ShardImporter:
         self._examination.conclude()
         self.permit.servers |= self._target.ids
         self.permit.sources |= self._source_ids
+        self.reached, self._examination_is_open = self._parsed, False
+        self._imported.complete()
+        self.before_writing()
 
     async def _examine_on(self) -> None:
         scan = self._scan
@@ -528,10 +575,11 @@ class ShardImporter:
 
     async def _begin_examination(self) -> None:
         await self._look_at_target()
-        self._source_ids = await self._primary.ids()
+        info, reached = await self._primary.identity(), [self.reached] if self.reached else self._earlier
+        self._source_ids, self._continuity = ids_of(info), continuity_of(info, reached, self.permit.sources)
         if not self.copying:  # An earlier run may have applied any change up to now.
             await self._hold_back_until(self.feed.history, await self._primary.offset())
-        await self._examination.begin(self._primary, self._target, self._later)
+        await self._examination.begin(self._primary, self._target, self._later, self._continuity)
         # No key can stop a copy with --replace, or one into an empty target.
         is_needless = self.copying and (self.permit.replace or not await self._target.has_any(lambda _: True))
         if not is_needless:
@@ -542,21 +590,18 @@ class ShardImporter:
     async def _examine_keys(self, names: list[Name]) -> None:
         """The target does not change meanwhile, so a key may differ only because the stream is held back."""
         history, found = self.feed.history, await self._target.read(names)
-        wanted = [name for name, there in found.items() if there or not self.copying or self.permit.should_exist(name)]
+        wanted = [name for name, there in found.items() if not self.copying or self.permit.may_conflict(name, there)]
         read = await self._primary.read(wanted) if wanted else {}
         await self._hold_back_until(history, max((offset for _, offset in read.values()), default=0))
         values = {name: value for name, (value, _) in read.items()}
         self._adjust_batch(values)
         presume_keys(self.permit, values, self._later)
-        is_other_source, equal = self._source_ids.isdisjoint(self.permit.sources), {}
+        equal = self._examination.judge(values, found, self._continuity)
         for name, value in values.items():
-            there, counts = found[name], not (self.copying or name in self._doubts)
-            if self._is_equal(name, value, there) if counts else equal_at(time() * 1000, value, there):
-                equal[name] = there
-                self._vectors.note_value(name, there)
-            else:
-                self._examination.note_difference(name, value, there, is_lost=is_other_source and value is None)
-        self._examination.note_equal(equal)
+            if name in equal:
+                self._vectors.note_value(name, found[name])
+            if not (self.copying or name in self._doubts):
+                self._count(name, value, found[name], is_equal=name in equal)
         for name in found:
             self._rounds.left.pop(name, None)
 

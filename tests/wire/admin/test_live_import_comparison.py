@@ -59,6 +59,11 @@ def fails(result: Result) -> str:
     return result.output
 
 
+def files_in(folder: Path) -> dict[str, bytes]:
+    """The position files and records."""
+    return {path.name: path.read_bytes() for path in folder.rglob("*") if path.is_file() and path.suffix != ".lock"}
+
+
 def overflow(server: Server) -> None:
     for _ in range(40):
         ask(server, "SET", "page", "x" * BACKLOG)

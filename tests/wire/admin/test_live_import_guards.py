@@ -370,6 +370,7 @@ def test_what_a_killed_run_was_writing_counts_as_imported_only_on_the_same_targe
     send(old, "MSET page 1 still 1")
     succeeds(run("--wait"))
     (record := ImportedKeys(tmp_path / "position.keys")).load()
+    record.complete()
     record.claim([(0, b"page"), (0, b"still")])
     send(old, "SET page 3")
     send(new, "SET page 2; SAVE" if is_same else "MSET page 2 still other; SAVE")

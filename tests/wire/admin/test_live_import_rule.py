@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 import time
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import count
 from pathlib import Path
 from random import Random
@@ -17,7 +17,7 @@ import pytest
 from tests.support.any_cluster import ask
 from tests.support.processes import Node, Server, wait_for
 from tests.wire.admin.test_live_import import begin
-from tests.wire.admin.test_live_import_comparison import BACKLOG, FAR
+from tests.wire.admin.test_live_import_comparison import BACKLOG, FAR, files_in
 from tests.wire.admin.test_live_import_refusals import bring
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
@@ -154,7 +154,7 @@ class History:
         known = source.left.keys() | source.released
         if known - there.keys() and all(name[0] == LIBRARY for name in known & there.keys()):  # It begins anew.
             source.left = {name: value for name, value in source.left.items() if name in there}
-            source.released &= there.keys()
+            source.released = set()
             source.caught_up = False
         changing = {name for name in wanted.keys() | source.left.keys() if wanted.get(name) != there.get(name)}
         written = {name for name in changing if name in there and there[name] != source.left.get(name)}
@@ -179,6 +179,7 @@ class History:
 
     def run(self, source: Source) -> None:
         wanted, there = data_of(source.server, is_source=True), data_of(self.target)
+        before, files = replace(source), files_in(source.folder)
         conflicts = self.conflicts(source, wanted, there)
         is_other_source = source.caught_up and source.ids.isdisjoint(ids_of(source.server))
         lost = (source.left.keys() & there.keys()) - wanted.keys() if is_other_source else set()
@@ -196,14 +197,17 @@ class History:
                 conflicts or lost
             )
             assert data_of(self.target) == there
-            source.left |= {name: value for name, value in wanted.items() if there.get(name) == value}
+            assert files_in(source.folder) == files
+            source.left, source.released, source.caught_up = before.left, before.released, before.caught_up
             return
         assert result.exit_code == 0
         others = {name: value for name, value in there.items() if name not in source.left}
         assert data_of(self.target) == others | wanted
         ask(source.server, "CLIENT", "UNPAUSE")
-        source.left, source.released = ({}, set(wanted)) if cuts_over else (wanted, set())
-        source.caught_up = bool(wanted) or not cuts_over
+        released = source.released & there.keys() - (wanted.keys() if replaces else set())
+        source.left = {} if cuts_over else {name: value for name, value in wanted.items() if name not in released}
+        source.released = released | wanted.keys() if cuts_over else released
+        source.caught_up = bool(source.released) or not cuts_over
         source.ids = set() if cuts_over else source.ids
         source.ids |= ids_of(source.server)
 

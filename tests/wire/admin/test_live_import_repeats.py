@@ -1,0 +1,280 @@
+"""What one run of a live import leaves for the next, and what the next makes of a source that has changed."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+import trio
+from click.testing import CliRunner, Result
+from shardkv_cli.address import Address
+from shardkv_cli.admin import main
+from shardkv_cli.cluster.view import parse_info
+from shardkv_cli.live import following as following_module
+from shardkv_cli.live import rounds
+from shardkv_cli.live.following import Following
+from shardkv_cli.live.gate import Gate
+from shardkv_cli.live.position import locked, usual_path
+from shardkv_cli.waiting import until
+
+from tests.properties.test_backup import library
+from tests.support.any_cluster import any_cluster, ask, place
+from tests.support.plain_reads import assert_equal, data_of
+from tests.support.processes import Node, Server, wait_for
+from tests.wire.admin.test_live_import_comparison import (
+    UNDOES,
+    Import,
+    fails,
+    files_in,
+    new,
+    old,
+    overflow,
+    run,
+    send,
+    succeeds,
+)
+from tests.wire.admin.test_live_import_guards import libraries
+from tests.wire.admin.test_live_import_refusals import bring
+
+__all__ = ["new", "old", "run"]  # fixtures
+
+pytestmark = [pytest.mark.wire, pytest.mark.extended]
+
+LOST = "the source has lost writes that were imported"
+
+
+def by_default(source: Server, target: str, folder: Path, *options: str) -> Result:
+    """An import with the default position file."""
+    words = ["import", f"redis://{place(source)}", "--to", target, "--yes", *options]
+    return CliRunner().invoke(main, words, env={"XDG_STATE_HOME": str(folder)})
+
+
+def facts(server: Server) -> dict[str, str]:
+    return parse_info(ask(server, "INFO").decode())
+
+
+@pytest.mark.parametrize("is_refused", [True, False])
+def test_a_repeat_after_the_cutover_takes_no_key_back(
+    old: Server, new: Server, run: Import, tmp_path: Path, is_refused: bool
+) -> None:
+    send(old, "MSET a 1 b 1")
+    ask(old, "FUNCTION", "LOAD", library("a"))
+    succeeds(run("--hold", "60"))
+    send(old, "CLIENT UNPAUSE")
+    send(new, f"INCRBY a {int(is_refused)}")
+    files = files_in(tmp_path)
+    (fails if is_refused else succeeds)(run("--wait"))
+    assert (files_in(tmp_path) == files) == is_refused
+    send(old, "FLUSHALL; FUNCTION FLUSH")
+    assert "keeps 2 key(s)" in succeeds(run("--wait"))
+    assert (ask(new, "DBSIZE"), libraries(new)) == (2, {b"liba"})
+
+
+def test_replace_takes_back_the_keys_of_an_abandoned_cutover(old: Server, new: Server, run: Import) -> None:
+    send(old, "MSET a 1 b 1")
+    succeeds(run("--hold", "60"))
+    send(old, "CLIENT UNPAUSE")
+    succeeds(run("--wait", "--replace"))
+    send(old, "INCR a; DEL b")
+    succeeds(run("--wait"))
+    assert_equal(data_of([old]), data_of([new]))
+
+
+def test_a_mistaken_run_leaves_the_position_intact(old: Server, new: Server, run: Import, tmp_path: Path) -> None:
+    send(old, "MSET a 1 b 1")
+    succeeds(run("--wait"))
+    send(old, "INCR a; DEL b")
+    files = files_in(tmp_path)
+    with Node(save="", repl_diskless_sync_delay=0) as wrong:
+        send(wrong, "SET a other")
+        fails(bring(wrong, new, tmp_path, "--yes", "--wait"))
+        fails(bring(old, wrong, tmp_path, "--yes", "--wait"))
+    assert files_in(tmp_path) == files
+    # Another name of the same target is no mistake.
+    assert '"copied": 0' in succeeds(run("--wait", "--json", "--to", f"localhost:{new.port}"))
+    assert_equal(data_of([old]), data_of([new]))
+
+
+@pytest.mark.parametrize("write", ["SET b 1", "INCR a", "DEL a", "PUBLISH channel nothing"])
+def test_a_source_that_restarts_from_an_older_snapshot_undoes_nothing(
+    old: Server, new: Server, run: Import, write: str
+) -> None:
+    send(old, "MSET a 1 still 1")
+    succeeds(run("--wait"))
+    send(old, f"SET saved 1; SAVE; {write}")
+    succeeds(run("--wait"))
+    old.kill()
+    old.start()
+    send(old, "INCR saved" if (is_harmless := write.startswith("PUBLISH")) else "SET later 1")
+    if not is_harmless:
+        before = data_of([new])
+        for option in ("--dry-run", "--wait"):
+            said = fails(run(option))
+            assert (LOST in said, "the last copy of 1 key(s)" in said, data_of([new])) == (True, True, before)
+    succeeds(run("--wait", *["--replace"] * (not is_harmless)))
+    assert_equal(data_of([old]), data_of([new]))
+
+
+@pytest.mark.parametrize("has_lost", [True, False])
+def test_a_running_import_stops_if_its_source_restarts_with_less(
+    old: Server, new: Server, run: Import, monkeypatch: pytest.MonkeyPatch, has_lost: bool
+) -> None:
+    verify = Following._verify
+
+    async def with_a_crash(following: Following) -> None:
+        send(old, "SAVE; SET late 1" if has_lost else "SET late 1; SAVE")
+        await verify(following)
+        old.kill()
+        old.start()
+        send(old, "DEL a")
+        await verify(following)
+
+    send(old, "MSET a 1 b 1")
+    monkeypatch.setattr(Following, "_verify", with_a_crash)
+    assert (LOST in (fails if has_lost else succeeds)(run("--wait"))) == has_lost
+    assert ask(new, "MGET", "late", "a") == [b"1", b"1" if has_lost else None]
+
+
+@pytest.mark.parametrize("has_lost", [True, False])
+def test_a_failover_stops_the_import_only_if_it_has_lost_writes(
+    old: Server, new: Server, run: Import, tmp_path: Path, has_lost: bool
+) -> None:
+    with Node(save="", repl_diskless_sync_delay=0) as replica:
+        send(replica, f"REPLICAOF 127.0.0.1 {old.port}")
+        send(old, "MSET a 1 b 1")
+        wait_for(lambda: facts(replica)["master_link_status"] == "up" and ask(replica, "EXISTS", "a"), 60)
+        if has_lost:
+            send(replica, "REPLICAOF NO ONE")
+        send(old, "INCR a")
+        succeeds(run("--wait"))
+        wait_for(lambda: has_lost or ask(replica, "GET", "a") == b"2", 60)
+        wait_for(lambda: has_lost or facts(replica)["master_repl_offset"] == facts(old)["master_repl_offset"], 60)
+        send(replica, "REPLICAOF NO ONE; DEL b")
+        (fails if has_lost else succeeds)(bring(replica, new, tmp_path, "--yes", "--wait"))
+        assert ask(new, "MGET", "a", "b") == [b"2", b"1" if has_lost else None]
+
+
+def test_a_repeat_finds_the_record_through_another_node(old: Server, tmp_path: Path) -> None:
+    with any_cluster(Node, 2) as target:
+        first, second = map(place, target.nodes)
+        send(old, "MSET a 1 b 1")
+        succeeds(by_default(old, first, tmp_path, "--hold", "60"))
+        assert not list(tmp_path.rglob("*.json"))
+        send(old, "CLIENT UNPAUSE")
+        target.write([("DEL", "a")])
+        assert UNDOES in fails(by_default(old, second, tmp_path, "--wait"))
+
+
+@pytest.mark.parametrize("state", ["starting", "copied", "cut over"])
+def test_the_default_position_has_the_sources_name_only_for_a_further_source(
+    old: Server, new: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, state: str
+) -> None:
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    plain = usual_path(target := Address("127.0.0.1", new.port))
+    assert plain.name == f"import-127.0.0.1-{new.port}.json"
+    if state == "starting":
+        lock = locked(plain)
+    else:
+        succeeds(by_default(old, place(new), tmp_path, *(["--wait"] if state == "copied" else ["--hold", "60"])))
+    assert plain.exists() == (state == "copied")
+    files = files_in(tmp_path)
+    with Node(save="", repl_diskless_sync_delay=0) as other:
+        succeeds(by_default(other, place(new), tmp_path, "--wait"))
+        assert usual_path(target, Address("127.0.0.1", other.port)).exists()
+    assert files.items() <= files_in(tmp_path).items()
+    if state == "starting":
+        lock.release()
+
+
+@pytest.mark.parametrize("is_answered", [True, False])
+def test_a_run_that_ends_waits_a_while_for_the_changes_in_flight(
+    old: Server, new: Server, run: Import, monkeypatch: pytest.MonkeyPatch, is_answered: bool
+) -> None:
+    gate_send, in_flight = Gate.send, trio.Event()
+
+    async def end_during_a_write(following: Following) -> None:
+        async def is_ending() -> bool:
+            return is_answered and following._gauges[0].carrier._is_ending
+
+        async def slowly(gate: Gate, parcels: list) -> list:
+            answers = await gate_send(gate, parcels)
+            in_flight.set()
+            await until("the run ends", is_ending)
+            return answers
+
+        monkeypatch.setattr(Gate, "send", slowly)
+        send(old, "INCR counter")
+        await in_flight.wait()
+
+    send(old, "SET counter 1")
+    monkeypatch.setattr(rounds, "REST_SECONDS", 10**6)
+    monkeypatch.setattr(following_module, "WIND_DOWN_SECONDS", 60 if is_answered else 0.05)
+    monkeypatch.setattr(Following, "_verify", end_during_a_write)
+    assert "interrupted" in fails(run("--wait"))
+    monkeypatch.undo()
+    if is_answered:
+        send(new, "SET counter 70")
+    (fails if is_answered else succeeds)(run("--wait"))
+    assert ask(new, "GET", "counter") == (b"70" if is_answered else b"2")
+
+
+def test_a_warning_counts_the_equal_keys_that_the_import_takes_over(old: Server, new: Server, run: Import) -> None:
+    send(old, "MSET a 1 b 1 c 1")
+    send(new, "MSET a 1 b 1 own 1")
+    assert "already had 2 key(s) with the source's values" in succeeds(run("--wait"))
+    assert "already had" not in succeeds(run("--wait"))
+
+
+def test_a_new_copy_brings_the_definitions_up_to_date(old: Server, new: Server, run: Import) -> None:
+    for name in ("changed", "same", "dropped"):
+        send(old, f"FT.CREATE {name} SCHEMA title TEXT")
+    for server, name in ((old, "a"), (old, "b"), (new, "own")):
+        ask(server, "FUNCTION", "LOAD", library(name))
+    succeeds(run("--wait"))
+    send(new, "FT.ALIASADD alias same")
+    ask(new, "FUNCTION", "LOAD", "REPLACE", f"{library('b')} -- a client's")
+    send(old, "FT.DROPINDEX changed; FT.CREATE changed SCHEMA price NUMERIC; FT.DROPINDEX dropped; FUNCTION FLUSH")
+    overflow(old)
+    assert "in 1 function library: the function library 'libb'" in fails(run("--wait"))
+    assert not ask(new, "EXISTS", "page")
+    ask(new, "FUNCTION", "LOAD", "REPLACE", library("b"))
+    assert "keeps the search index 'dropped', which the source lacks" in succeeds(run("--wait"))
+    assert ("price" in str(ask(new, "FT.INFO", "changed")), libraries(new)) == (True, {b"libown"})
+    assert "title" in str(ask(new, "FT.INFO", "alias"))
+
+
+def test_a_source_that_restarts_empty_does_not_delete_a_library(old: Server, new: Server, run: Import) -> None:
+    ask(old, "FUNCTION", "LOAD", library("a"))
+    succeeds(run("--wait"))
+    old.restart()
+    assert "the last copy of 1 function library" in fails(run("--wait"))
+    assert libraries(new) == {b"liba"}
+
+
+def test_the_manuals_steps_clean_up_after_a_rehearsal(old: Server, new: Server, run: Import) -> None:
+    send(old, "SET a 1")
+    ask(old, "FUNCTION", "LOAD", library("a"))
+    succeeds(run("--hold", "60"))
+    send(old, "CLIENT UNPAUSE")
+    send(new, "FLUSHALL; FUNCTION FLUSH")
+    ask(old, "FUNCTION", "LOAD", "REPLACE", f"{library('a')} -- newer")
+    succeeds(run("--wait"))
+    assert ask(new, "FUNCTION", "LIST", "WITHCODE") == ask(old, "FUNCTION", "LIST", "WITHCODE")
+
+
+@pytest.mark.parametrize("kind", ["key", "function library"])
+def test_a_dry_run_predicts_a_refusal_and_writes_nothing(
+    old: Server, new: Server, run: Import, tmp_path: Path, kind: str
+) -> None:
+    for server in (old, new):
+        send(server, f"MSET equal 1 own{server.port} 1")
+    succeeds(run("--dry-run"))
+    for server in (old, new):
+        if kind == "key":
+            send(server, f"SET both {server.port}")
+        else:
+            ask(server, "FUNCTION", "LOAD", f"{library('a')} -- {server.port}")
+    before = data_of([new])
+    assert f"in 1 {kind}" in fails(run("--dry-run"))
+    succeeds(run("--dry-run", "--replace"))
+    assert (data_of([new]), list(tmp_path.iterdir()), facts(old)["sync_full"]) == (before, [], "0")
