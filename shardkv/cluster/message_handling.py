@@ -63,7 +63,7 @@ from .liveness.watching import compare_with_voter
 from .membership.clones import receive_duplicate
 from .membership.discovery import found
 from .membership.given_up import compare_given_up, keep_out, receive_given_up
-from .membership.identity import check_own_records, resume_voting
+from .membership.identity import check_own_records, is_away, resume_voting
 from .membership.rollbacks import check_for_rollback
 from .migration.handover import read_outcome_from_pong, receive_outcome
 from .migration.slot_claims import learn_current_epoch, receive_slot_claims, receive_update, settle_collision
@@ -116,6 +116,8 @@ def handle_message(core: Core, event: Received) -> None:
             return
     elif isinstance(message, Ping):
         check_own_records(core, header)
+        if is_away(core.view):
+            return
     if isinstance(message, Ping | Meet | Pong):
         _receive_ping(core, event, message, known)
     elif peer is None:

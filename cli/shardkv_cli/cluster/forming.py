@@ -97,7 +97,8 @@ async def examine_one(address: Address, access: Access) -> Member:
             raise Failure(f"{address} is not listed as a primary in CLUSTER NODES")
         bus_port, zone = own.bus_port or address.port + BUS_OFFSET, info.get("availability_zone", "")
         place = Address(client.ip, address.port)
-        return Member(own.id, place, bus_port, zone, await knows_voters(client), has_epoch=bool(own.epoch))
+        kept = {"has_epoch": bool(own.epoch), "has_records": "cluster_records_kept" in cluster}
+        return Member(own.id, place, bus_port, zone, await knows_voters(client), **kept)
 
 
 async def invite(first: Address, members: Sequence[Member], access: Access) -> None:

@@ -57,6 +57,7 @@ class Member:
     zone: str = ""
     can_vote: bool = True  #: it can have a voter list, which Redis and releases before 0.5.0 cannot
     has_epoch: bool = False  #: it has kept its config epoch through a soft reset
+    has_records: bool = False  #: it has kept the records of a voter through a soft reset
 
     @property
     def host(self) -> str:

@@ -11,9 +11,11 @@ from ..address import Address
 from ..client import Client, connect, each
 from ..exits import Failure
 from ..shell_commands import admin_command
+from ..waiting import until
 from .placement import overlap
 from .plan import FEWEST_VOTERS, choose_voters
-from .survey import NodeReport, Survey, read_voters
+from .survey import NodeReport, Survey, read_view, read_voters
+from .verdicts import was_reset
 
 #: Seconds for each voter that joins or leaves. While a node is down, such a step takes a node timeout.
 STEP_SECONDS = 60.0
@@ -49,7 +51,7 @@ async def set_voters(places: Sequence[Address], ids: Sequence[str], access: Acce
 
 def running(seen: Survey) -> list[NodeReport]:
     """The nodes that can be given a vote: voters first, and spares last."""
-    nodes = [node for node in seen.nodes if node.failure is None and node.line.joined]
+    nodes = [node for node in seen.nodes if node.failure is None and node.line.joined and not was_reset(seen, node)]
     return sorted(nodes, key=lambda node: (not node.votes, not (node.line.slots or node.line.primary)))
 
 
@@ -70,4 +72,14 @@ def voters_without(seen: Survey, leaving: NodeReport) -> list[NodeReport]:
 
 async def change_voters(seen: Survey, voters: Sequence[NodeReport], access: Access, *, force: bool = False) -> None:
     """Make these nodes the voters. Raises Failure."""
-    await set_voters([node.address for node in running(seen)], [node.line.id for node in voters], access, force=force)
+    places = [node.address for node in running(seen)]
+    away = {node.line.id for node in seen.nodes if node.votes and was_reset(seen, node)}
+
+    async def are_missed() -> bool:
+        async with connect(places[0], access) as client:
+            return all({"fail", "fail?"} & set(line.flags) for line in await read_view(client) if line.id in away)
+
+    if away:
+        # The votes end one by one, those of failing nodes first. Any other order could leave no majority.
+        await until("the nodes miss a voter that was reset", are_missed)
+    await set_voters(places, [node.line.id for node in voters], access, force=force)

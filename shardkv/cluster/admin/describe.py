@@ -16,6 +16,7 @@ from shardkv.resp.replies import Reply
 
 from ..clients.routing import client_port
 from ..events import LinkId
+from ..membership.identity import is_away
 from ..peers import Liveness
 from ..settings import Endpoint, Settings
 from ..topology.nodes import FAIL, HANDSHAKE, PFAIL, Node, NodeId, ranges_of
@@ -87,6 +88,8 @@ def info_text(
     if view.voter_list.ids:
         rows += [("cluster_voters", len(view.voter_list.ids)), ("cluster_voters_ok", len(view.reachable_voters()))]
         rows.append(("cluster_voters_record_sets", int(view.voter_list.acceptors == VOTERS)))
+    if is_away(view):
+        rows.append(("cluster_records_kept", 1))
     if view.overdue:
         rows.append(("cluster_slots_in_doubt", _doubts_text(view)))
     for counts, way in ((sent, "sent"), (received, "received")):

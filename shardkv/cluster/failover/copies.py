@@ -20,7 +20,7 @@ from ..events import Progress
 from ..leases.confirmation import why_unconfirmed
 from ..migration.slot_state import SlotState
 from ..quorum.leading import leads
-from ..topology.nodes import ALL_SLOTS, bitmap_of
+from ..topology.nodes import ALL_SLOTS, FAILING, Node, bitmap_of
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -47,7 +47,19 @@ def why_no_copy(core: Core) -> str:
         return "a full sync has discarded its data, and has not ended"
     if are_of_another_shard(core, core.data):
         return "its data are those of another shard until a full sync has ended"
+    if _has_nothing_yet(core) and any(_has_keys(core, node) for node in core.view.shard_mates):
+        return "it has not had a sync, and another node of its shard has keys"
     return ""
+
+
+def _has_nothing_yet(core: Core) -> bool:
+    """Without any key, only a link to the primary shows that this replica has not lost them."""
+    return not core.data.keys and core.data.silence is None
+
+
+def _has_keys(core: Core, node: Node) -> bool:
+    announced = core.peers[node.id].announced
+    return bool(announced.keys) and announced.is_in_shard and not node.flags & FAILING
 
 
 def tend_readable_slots(core: Core) -> None:
@@ -60,9 +72,9 @@ def tend_readable_slots(core: Core) -> None:
 def _slots_without_data(core: Core) -> int:
     """The bus can be ahead of the replication stream, so the slot state says which slots the data cover. There is none
     before the first sync, and none from a primary before 0.5.0. The keys of an offered slot are deleted before the
-    state that gives it up. Without any key, only a link to the primary shows that the node has not lost them."""
-    state, data = core.succession.state or core.data.slot_state, core.data
-    if why_no_copy(core) or not (data.keys or data.silence is not None):
+    state that gives it up."""
+    state = core.succession.state or core.data.slot_state
+    if why_no_copy(core) or _has_nothing_yet(core):
         return ALL_SLOTS
     covered = ALL_SLOTS if state is None else reduce(or_, state.taking.values(), state.slots)
     offers, migrating = ((), core.view.migrating) if state is None else (state.offers, state.migrating)

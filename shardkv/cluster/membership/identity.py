@@ -3,7 +3,8 @@
 Other nodes count on a voter to remember its votes, its leases, the in-sync sets and its voter list. One that has
 forgotten them could elect a stale copy (``tests/model/quorum.pml``). So the ID and the records end together:
 
-- CLUSTER RESET SOFT keeps both. The node is then like a voter that was away, and votes again as soon as it is back.
+- CLUSTER RESET SOFT keeps both. The node answers no pings, so that its cluster goes on as if it had failed. It votes
+  again as soon as CLUSTER MEET has brought it back.
 - After CLUSTER RESET HARD, or with a disk from before it joined, the node has neither. Under its new ID it has no vote,
   until a change of voters gives it one together with the records.
 """
@@ -29,6 +30,12 @@ def has_records(view: ClusterView) -> bool:
     may_accept = view.is_acceptor or not view.voter_list.step
     has_sets = any(noted.copies for noted in view.in_sync.values())
     return view.myself in (*view.voter_list.ids, *view.voters_before_reset.ids) or (may_accept and has_sets)
+
+
+def is_away(view: ClusterView) -> bool:
+    """Whether this node has kept records through a reset, and has neither met a node nor been given slots since."""
+    is_alone = all(node.flags & HANDSHAKE for node in view.nodes.values() if node is not view.me)
+    return is_alone and not view.me.slots and has_records(view)
 
 
 def keep_records(core: Core, before: ClusterView) -> None:

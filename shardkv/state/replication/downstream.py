@@ -252,8 +252,8 @@ class Downstream:
             self.flush(ask=True)
 
     def ask_for_fsync(self) -> None:
-        """Have the replicas fsync their AOFs now, and acknowledge that."""
-        if self.primary.replicas:
+        """Have the replicas fsync their AOFs now, and acknowledge that. During a pause the offset must stand still."""
+        if self.primary.replicas and self._readiness.pausing.until is None:
             self.feed_raw(FSYNC_REQUEST)
 
     def quorum_refusal(self) -> ReplyError | None:

@@ -264,3 +264,19 @@ def test_the_data_of_another_shard_are_not_taken_for_a_copy(cluster_nodes, verb)
     wait_for(lambda: admin(*words, "--give-up-lost-slots", "--yes"), 60)
     assert_healthy(first)
     assert (ask(first, "GET", "b"), ask(moved, "ROLE")[0]) == (b"of the first shard", b"slave")
+
+
+@pytest.mark.parametrize("how", ["remove-node", "CLUSTER FORGET"])
+def test_a_voter_that_was_reset_can_be_removed_and_added_again(cluster_nodes, how):
+    primary, *replicas = nodes = cluster_nodes(3, **OPTIONS)
+    create(nodes)
+    other, reset = sorted(replicas, key=lambda node: ask(node, "CLUSTER", "MYID"))  # By ID, its vote would end last.
+    name = ask(reset, "CLUSTER", "MYID").decode()
+    ask(reset, "CLUSTER", "RESET")
+    if how == "remove-node":
+        admin("remove-node", place(primary), name, "--yes")
+    else:
+        assert [ask(node, "CLUSTER", "FORGET", name) for node in (primary, other)] == ["OK", "OK"]
+    admin("add-node", place(reset), place(primary), "--replica-of", place(primary), "--yes")
+    assert ask(primary, "SET", "k", 1) == "OK"
+    wait_for(lambda: ask(reset, "DBSIZE") == 1, 60)
