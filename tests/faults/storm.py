@@ -16,7 +16,6 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import ExitStack
-from functools import partial
 
 from tests.support.namespaces import Network, why_not
 from tests.support.processes import Server, wait_for
@@ -51,6 +50,7 @@ class Storm:
         """``moves``: migrate slots; ``moves_whole``: atomically, too. Without a ``network`` there is no partition."""
         self._moves_slots, self._moves_whole = moves, moves_whole
         self._moves: list[threading.Thread] = []
+        self._moving = {tag: threading.Lock() for tag in TAGS}
         self._world = world
         self._network = network
         self.rng = rng
@@ -119,7 +119,12 @@ class Storm:
         """Begin a migration in a thread."""
         self.count("slot moved as a whole" if whole else "slot moved key by key")
         rng = random.Random(self.rng.random())
-        work = partial(move_slot, self._world.servers, rng.choice(TAGS), rng, whole=whole)
+        tag = rng.choice(TAGS)
+
+        def work() -> None:
+            with self._moving[tag]:  # Two clients that move one slot to different targets split its keys, as in Redis.
+                move_slot(self._world.servers, tag, rng, whole=whole)
+
         self._moves.append(threading.Thread(target=work))
         self._moves[-1].start()
         return self._moves[-1]

@@ -62,12 +62,6 @@ def has_failed(seen: Survey, node: NodeReport) -> bool:
     return node.failure is not None and ("fail" in node.line.flags or verdict_on(seen, node) is Verdict.REINSTALLED)
 
 
-def was_reset(seen: Survey, node: NodeReport) -> bool:
-    """Whether a node answers under its ID, but knows neither a slot nor another node of the cluster."""
-    view = node.view or ()
-    return len(seen.nodes) > 1 and len(view) == 1 and not view[0].slots
-
-
 def suspects(observer: NodeReport, node: NodeReport) -> bool:
     """Whether a running node has heard nothing from another for a node timeout, or has met a different one instead."""
     flags = (flag for line in observer.view or () if line.id == node.line.id for flag in line.flags)
