@@ -600,12 +600,6 @@ def test_the_answer_to_a_handshake_tells_what_data_its_sender_has(seed):
     assert announced.position.offset > 0
 
 
-def test_a_primary_that_is_reset_is_replaced_like_one_that_has_failed(seed):
-    world = World(seed, quorum=False)
-    assert world.order("n0", ResetNode(hard=False, empty=True)) == OK
-    world.until(lambda: world.serving(0) in (["n1"], ["n2"]), 3 * NODE_TIMEOUT, "a replica takes over")
-
-
 @pytest.mark.parametrize("is_last", [False, True])
 def test_a_replica_that_has_never_synced_takes_over_only_if_no_running_node_has_keys(seed, is_last):
     world = World(seed, quorum=False)

@@ -53,8 +53,14 @@ def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
         causes.append(Cause([text], _advice_for_disks(seen, faulty), symptoms(_OUTAGE)))
     if lost:
         causes.append(Cause([_describe_loss(seen, lost)], _advice_for_loss(seen, lost), symptoms(_OUTAGE)))
+    if reset := list(filter(seen.was_reset, cut_off_nodes(seen))):
+        text = f"{_named(seen, reset)} got CLUSTER RESET, and the other nodes still list it."
+        advice = ["take it out with remove-node, or bring it back as a replica:"]
+        advice.append(admin_command("add-node", reset[0].address, seen.asked, "--replica"))
+        causes.append(Cause([text], advice, symptoms(_OUTAGE)))
     # A node that cannot write its nodes.conf falls silent on the bus.
-    if cut_off := [node for node in cut_off_nodes(seen) if all(node.host != other.host for other in faulty)]:
+    cut_off = [node for node in cut_off_nodes(seen) if node not in reset]
+    if cut_off := [node for node in cut_off if all(node.host != other.host for other in faulty)]:
         ports = ", ".join(map(str, sorted({node.line.bus_port for node in cut_off})))
         text = f"the other nodes cannot reach {_named(seen, cut_off)}, although this tool can."
         advice = [

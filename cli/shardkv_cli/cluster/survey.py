@@ -199,6 +199,11 @@ class Survey:
         """The number of replicas that the cluster has stored for its shards, or 0 if it has none."""
         return max((node.wanted_replicas for node in self.nodes), default=0)
 
+    def was_reset(self, node: NodeReport) -> bool:
+        """Whether a node answers under its ID, but knows neither a slot nor another node of the cluster."""
+        view = node.view or ()
+        return len(self.nodes) > 1 and len(view) == 1 and not view[0].slots
+
     def primary_of(self, replica: NodeReport) -> NodeReport | None:
         return next((node for node in self.nodes if node.line.id == replica.line.primary), None)
 

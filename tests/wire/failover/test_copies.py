@@ -280,3 +280,15 @@ def test_a_voter_that_was_reset_can_be_removed_and_added_again(cluster_nodes, ho
     admin("add-node", place(reset), place(primary), "--replica-of", place(primary), "--yes")
     assert ask(primary, "SET", "k", 1) == "OK"
     wait_for(lambda: ask(reset, "DBSIZE") == 1, 60)
+
+
+def test_a_primary_that_was_reset_is_replaced_and_check_says_how_to_bring_it_back(cluster_nodes):
+    primary, *replicas = nodes = cluster_nodes(3, **OPTIONS)
+    create(nodes)
+    fill(primary)
+    assert [ask(primary, "FLUSHALL"), ask(primary, "CLUSTER", "RESET")] == ["OK", "OK"]
+    wait_for(lambda: any(ask(node, "ROLE")[0] == b"master" for node in replicas), 60)
+    pattern = rf"add-node {place(primary)} \S+ --replica"
+    advice = wait_for(lambda: re.search(pattern, run_admin("check", place(replicas[0])).stdout), 60)
+    admin(*advice[0].split(), "--yes")
+    assert_healthy(primary)
