@@ -143,7 +143,8 @@ def writable_here(ctx: Context, session: Session, command: Command, words: list[
 def fresh_enough(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """MASTERDOWN on a replica without a link to its primary, if ``replica-serve-stale-data`` is off. Likewise at the
     replica port, which cannot redirect, without a copy or beyond ``cluster-replica-max-lag``."""
-    if session.mode is Mode.REPLICA and ctx.sharding.replica_reads.lacks_copy and not command.flags & Flags.STALE:
+    lacks_copy = session.mode is Mode.REPLICA and ctx.sharding.replica_reads.lacks_copy
+    if lacks_copy and (command.keys or command.flags & Flags.READONLY):
         return ReplyError("MASTERDOWN This replica has no copy of its shard until its full sync has ended.")
     if session.mode is Mode.REPLICA and ctx.sharding.replica_reads.late and not command.flags & Flags.STALE:
         return ReplyError("MASTERDOWN This replica lags by more than cluster-replica-max-lag.")

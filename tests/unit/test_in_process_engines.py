@@ -98,7 +98,7 @@ def test_a_reset_keeps_the_interpreter_unless_a_script_has_made_it_grow() -> Non
     assert engine() is None
 
 
-@pytest.mark.parametrize("fake_files", [False, True])
+@pytest.mark.parametrize("fake_files", [False, pytest.param(True, marks=pytest.mark.extended)])
 def test_slow_modules_are_imported_late_except_under_pyfakefs(fake_files: bool) -> None:
     code = f"""
 import sys, shardkv
