@@ -27,6 +27,10 @@ def test_a_replaced_primary_with_a_slow_disk_answers_for_no_slot_that_its_succes
     SmallLife(455412337).live()
 
 
+def test_a_member_without_keys_takes_over_from_a_primary_outside_the_set():
+    SmallLife(971980275).live()
+
+
 def test_a_primary_with_an_older_disk_and_a_handshake_does_not_serve_beside_its_successor():
     SmallLife(552200454).live()
 

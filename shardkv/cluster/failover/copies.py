@@ -47,7 +47,12 @@ def why_no_copy(core: Core) -> str:
         return "a full sync has discarded its data, and has not ended"
     if are_of_another_shard(core, core.data):
         return "its data are those of another shard until a full sync has ended"
-    if _has_nothing_yet(core) and any(_has_keys(core, node) for node in core.view.shard_mates):
+    # With a position, it may rightly be empty, and then the comparison decides.
+    if (
+        _has_nothing_yet(core)
+        and not core.position.offset
+        and any(_has_keys(core, node) for node in core.view.shard_mates)
+    ):
         return "it has not had a sync, and another node of its shard has keys"
     return ""
 
