@@ -32,7 +32,8 @@ def test_peers_form_a_cluster_once_and_only_when_all_answer(cluster_nodes):
         )
     assert [run.returncode for run in runs] == [0, 0, 0], runs
     assert [b"began a new cluster" in run.stderr for run in runs] == [True, False, False]
-    assert len(json.loads(run_admin("voters", peers[2], "--json").stdout)["voters"]) == 3
+    # Two nodes that join at once learn of each other by gossip.
+    wait_for(lambda: len(json.loads(run_admin("voters", peers[2], "--json").stdout)["voters"]) == 3, 30)
     again = run_admin("join", peers[0], *peers)
     assert (again.returncode, again.stderr) == (0, "")
 
