@@ -117,11 +117,13 @@ def test_each_side_task_fails_and_its_feature_works_again(tmp_path, monkeypatch,
         ask(one, "CLUSTER", "MEET", two.host, two.port)
         soon(lambda: all(b"cluster_state:ok" in ask(node, "CLUSTER", "INFO") for node in nodes))
 
+        # A node connects anew when it learns the other's name, and messages on the old link would be lost.
+        soon(lambda: b"kv.test:%d@" % two.port in ask(one, "CLUSTER", "NODES"))
         soon(lambda: ask(one, "SET", "a", "forwarded"))
         soon(lambda: use_metrics(one))
         for node in 3 * nodes:
             soon(partial(use_endpoint, node))
-        soon(lambda: use_debugger(one))
+        soon(lambda: use_debugger(one) and "Running again: Waiting for a debugger" in one.log)
         use_messages(one, two)
         use_migrate(one, standalone)
         use_periodic_jobs(one)
