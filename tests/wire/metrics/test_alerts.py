@@ -117,7 +117,7 @@ CASES = [
     (THREE, {"redis_cluster_slots_fail": 1}, "ClusterDown"),
     (THREE, {"redis_cluster_state": 0}, "ClusterDown"),
     (THREE, {"redis_cluster_slots_assigned": 16383}, "ClusterDown"),
-    ("a1* b1* c1* d2", ALONE, ""),
+    ("a1* b1* c1* d1", ALONE, ""),
     ("a1*", ALONE, "ClusterDown"),
     (THREE, ALONE | {"redis_cluster_known_nodes": 3}, "ClusterDown"),
     (THREE, {"redis_durability_refusing": 1}, "QuorumNotMet"),
