@@ -98,7 +98,11 @@ groups:
           summary: "The node does not answer Prometheus."
           runbook: "docs/bad-days.md#a-host-is-lost"
       - alert: ShardkvMemberFailing
-        expr: max by (job) (redis_cluster_failing_nodes) > 0
+        # Each member has an alert of its own, so the restarts of a rolling restart do not add up.
+        # Versions before 0.11.0 only count the members, so their count is used while no node names one.
+        expr: >-
+          max by (job, member, address) (redis_cluster_failing_node)
+          or (max by (job) (redis_cluster_failing_nodes) > 0 unless on (job) redis_cluster_failing_node)
         for: 2m
         labels: { severity: warning }
         annotations:

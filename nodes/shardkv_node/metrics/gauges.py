@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
+from shardkv.cluster.clients.routing import client_port
 from shardkv.cluster.topology.nodes import FAILING, NOFAILOVER
 from shardkv.engine.engine import Engine
 from shardkv.state.readiness import CheckReason
@@ -17,6 +18,7 @@ STANDING: Final = {
         "1 for a primary and a healthy replica that may be elected, 0 for another replica.",
     ),
     "cluster_failing_nodes": ((), "Nodes that this one suspects or has marked as failed."),
+    "cluster_failing_node": (("member", "address"), "1 for each of those nodes, with its ID and address."),
     "cluster_open_slots": ((), "Slots in migrating or importing state."),
     "durability_quorum": ((), "1 with durability quorum, else 0."),
     "durability_refusing": ((), "1 while a primary refuses keys because the quorum cannot be met."),
@@ -43,7 +45,10 @@ def readings(engine: Engine) -> Iterator[Reading]:
         current = engine.replication.linked and (machine.is_in_sync or machine.is_standby)
         able = me.is_primary or (current and not me.flags & NOFAILOVER)
         yield Reading("cluster_copy", int(able), (me.ip, view.my_shard_primary.shard_id))
-    yield Reading("cluster_failing_nodes", sum(bool(node.flags & FAILING) for node in view.nodes.values()))
+    failing = [node for node in view.nodes.values() if node.flags & FAILING]
+    yield Reading("cluster_failing_nodes", len(failing))
+    for node in failing:
+        yield Reading("cluster_failing_node", 1, (node.id, f"{node.ip}:{client_port(node, tls=False)}"))
     yield Reading("cluster_open_slots", len(view.migrating) + len(view.importing))
     quorum = engine.config.durability == "quorum"
     yield Reading("durability_quorum", int(quorum))

@@ -43,7 +43,7 @@ def test_nodes_report_their_votes_copies_and_readiness(cluster_nodes):
     of_several_shards = f"redis_{GAUGES['cross_shard_oldest_lock_ms']}"
     of_tls = {f"redis_{name}" for name in GAUGES.values() if name.startswith("tls_")}
     absent = set(re.findall(r"\bredis_\w+", RULES.read_text())) - {name for name, _, _ in found}
-    assert absent == {of_several_shards, *of_tls}
+    assert absent == {of_several_shards, *of_tls, "redis_cluster_failing_node"}
 
     with nodes[1].client() as client:
         client.must("CONFIG", "SET", "cluster-replica-no-failover", "yes")
@@ -51,6 +51,8 @@ def test_nodes_report_their_votes_copies_and_readiness(cluster_nodes):
     for node in nodes[1:]:
         node.kill()
     wait_for(lambda: value(families(ports[0]), "redis_cluster_failing_nodes") == 2, 20)
+    named = [labels for name, labels, _ in samples(families(ports[0])) if name == "redis_cluster_failing_node"]
+    assert sorted(labels["address"] for labels in named) == sorted(places[1:])
     wait_for(lambda: ask(ports[0], "/ready")[0].status == 503, 20)
 
 
@@ -143,6 +145,16 @@ def prometheus_program(name, tmp_path):
     return program
 
 
+def failing_in_turn(minutes, expectation):
+    """Six members fail one after the other, each for so many minutes."""
+    inputs = [{"series": 'up{job="shardkv"}', "values": "1x30"}]
+    inputs.append({"series": 'redis_cluster_failing_nodes{job="shardkv"}', "values": "1x30"})
+    for member in range(6):
+        values = " ".join(["_"] * (member * minutes) + ["1"] * minutes + ["stale"])
+        inputs.append({"series": f'redis_cluster_failing_node{{job="shardkv",member="{member}"}}', "values": values})
+    return {"name": f"in turn {minutes}", "interval": "1m", "input_series": inputs, "promql_expr_test": [expectation]}
+
+
 @pytest.mark.long
 def test_each_alert_fires_for_its_cause_and_no_other(tmp_path):
     promtool = prometheus_program("promtool", tmp_path)
@@ -164,6 +176,7 @@ def test_each_alert_fires_for_its_cause_and_no_other(tmp_path):
         }
         for layout, changes, alerts in CASES
     ]
+    tests += [failing_in_turn(1, expecting("4m", "")), failing_in_turn(5, expecting("4m", "MemberFailing"))]
     (tmp_path / "tests.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": tests}))
     for words in (["check", "rules", RULES], ["test", "rules", tmp_path / "tests.yml"]):
         done = subprocess.run([promtool, *words], capture_output=True, text=True, check=False, timeout=300)
