@@ -77,6 +77,7 @@ from .events import (
 )
 from .failover.copies import (
     are_of_another_shard,
+    is_surplus,
     may_ask_for_sync,
     tend_readable_slots,
     why_give_no_sync,
@@ -290,6 +291,10 @@ class ClusterMachine:
     def why_unconfirmed(self, now: float) -> str:
         """Return why no node may give up data on this one's word now, or an empty string (``confirmation.py``)."""
         return why_unconfirmed(self._core, now)
+
+    def is_surplus(self, state: SlotState | None) -> bool:
+        """See ``copies.is_surplus``."""
+        return is_surplus(self.view, state)
 
     def why_keep_copy(self, source: SlotState | None) -> str:
         """Return why this node must not load a snapshot with this slot state, or an empty string (``copies.py``)."""

@@ -2,6 +2,9 @@
 
 Each such sync gets a folder in ``replaced-data``, which is named by the time in UTC. Its files are hard links, so they
 take space only once the node has written new ones. They are a last resort, and no error with them stops a sync.
+
+A node that has moved to another shard keeps its files too, in case that was a mistake. If its former shard does not
+need them, their folder gets an empty file named ``surplus``, and nothing warns of them.
 """
 
 from __future__ import annotations
@@ -21,6 +24,7 @@ from .background import start_thread
 from .durable_files import delete, sync_folder
 
 FOLDER: Final = "replaced-data"
+_SURPLUS: Final = "surplus"
 _MAY_BE_LOST: Final = "The primary may lack some of the data that this full sync replaces."
 _NAME_FORMAT: Final = "%Y%m%dT%H%M%S.%f%z"
 #: Room for the writes until the next look at the disk, but at most a tenth of the disk.
@@ -36,29 +40,34 @@ class ReplacedData:
         self._config = config
         self._log = log
         self.folders: dict[Path, float] = {}  #: when each was made, the oldest first
+        self.reported: list[Path] = []  #: those that are not surplus
         self._free_bytes = 0  #: at the last look
         self._freed_at = 0.0
         with suppress(OSError):
             for folder in sorted(self._home.iterdir()):
                 with suppress(ValueError):
                     self.folders[folder] = datetime.strptime(folder.name, _NAME_FORMAT).timestamp()
+        self.reported += [folder for folder in self.folders if not os.path.exists(folder / _SURPLUS)]
 
     @property
     def _home(self) -> Path:
         return Path(self._config.dir, FOLDER).absolute()
 
-    def keep(self, files: Sequence[Path], now: float, unsaved_changes: int = 0) -> None:
+    def keep(self, files: Sequence[Path], now: float, unsaved_changes: int = 0, *, is_surplus: bool = False) -> None:
         """Link these files into a new folder. They lack the node's latest ``unsaved_changes``."""
         if not (seconds := self._config.cluster_replaced_data_ttl):
             return
         if not files:
-            self._log("warning", f"{_MAY_BE_LOST} This node has no AOF or snapshot, so they cannot be kept.")
+            if not is_surplus:
+                self._log("warning", f"{_MAY_BE_LOST} This node has no AOF or snapshot, so they cannot be kept.")
             return
         folder = self._home / datetime.fromtimestamp(now, UTC).strftime(_NAME_FORMAT.replace("%z", "Z"))
         try:
             folder.mkdir(parents=True)
             for file in files:
                 os.link(file.resolve(), folder / file.name)
+            if is_surplus:
+                (folder / _SURPLUS).touch()
         except OSError as error:
             self._log("warning", f"The data that this full sync replaces cannot be kept in {folder}: {error.strerror}")
             if not isinstance(error, FileExistsError):
@@ -66,6 +75,10 @@ class ReplacedData:
             return
         self.folders[folder] = now
         start_thread(partial(_sync_with_parents, folder))
+        if is_surplus:
+            self._log("notice", f"The files of this node's former shard are kept in {folder} for {seconds} seconds.")
+            return
+        self.reported.append(folder)
         kept = f"The last snapshot, which lacks {unsaved_changes} later changes, is" if unsaved_changes else "They are"
         self._log("warning", f"{_MAY_BE_LOST} {kept} kept in {folder} for {seconds} seconds.")
 
@@ -74,7 +87,7 @@ class ReplacedData:
         later sync often replaces only what an earlier one has brought."""
         for folder, made in list(self.folders.items()):
             if not os.path.isdir(folder):
-                del self.folders[folder]
+                self._forget(folder)
             elif now >= made + self._config.cluster_replaced_data_ttl:
                 self._drop(folder, "notice", "cluster-replaced-data-ttl has passed")
         newest = next(reversed(self.folders), None)
@@ -91,8 +104,13 @@ class ReplacedData:
         before, self._free_bytes = self._free_bytes, disk.free
         return disk.free < min(before, _SPARE_BYTES, disk.total // 10)
 
-    def _drop(self, folder: Path, level: str, reason: str) -> None:
+    def _forget(self, folder: Path) -> None:
         del self.folders[folder]
+        if folder in self.reported:
+            self.reported.remove(folder)
+
+    def _drop(self, folder: Path, level: str, reason: str) -> None:
+        self._forget(folder)
         self._log(level, f"Deleting the replaced data in {folder}, because {reason}.")
         try:
             for file in list(folder.iterdir()):

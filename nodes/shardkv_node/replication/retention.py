@@ -34,7 +34,7 @@ class Retention:
         self._append_only = append_only
         self._replaced = ReplacedData(engine.config, log)
         self._has_kept = trio.Event()
-        engine.replication.replaced_data = self._replaced.folders
+        engine.replication.replaced_data = self._replaced.reported
 
     def before_full_sync(self, remarks: Mapping[bytes, bytes]) -> None:
         """A snapshot with these AUX fields is about to replace the data."""
@@ -47,7 +47,9 @@ class Retention:
             snapshot = Path(engine.config.dir, engine.config.dbfilename)
             files = [snapshot] * os.path.isfile(snapshot)
             unsaved = engine.keys.databases.changes - engine.readiness.snapshots.saved_changes
-        self._replaced.keep(files, clock.unix_ms() / 1000, unsaved)
+        cluster = engine.sharding.cluster
+        is_surplus = cluster is not None and cluster.machine.is_surplus(engine.sharding.slot_state)
+        self._replaced.keep(files, clock.unix_ms() / 1000, unsaved, is_surplus=is_surplus)
         self._has_kept.set()
 
     def _is_contained_in(self, remarks: Mapping[bytes, bytes]) -> bool:

@@ -24,6 +24,7 @@ from ..topology.nodes import ALL_SLOTS, FAILING, Node, bitmap_of
 
 if TYPE_CHECKING:
     from ..core import Core
+    from ..topology.view import ClusterView
 
 
 def are_of_another_shard(core: Core, data: Progress) -> bool:
@@ -38,6 +39,15 @@ def are_of_another_shard(core: Core, data: Progress) -> bool:
     else:
         states = [data.slot_state] if data.slot_state and data.slot_state.primary in view.nodes else []
     return any(state is not None and not state.is_of(view.me.shard_id) for state in states)
+
+
+def is_surplus(view: ClusterView, state: SlotState | None) -> bool:
+    """Whether a replica's data, which end with this slot state, are those of a shard that it has left and that does not
+    need them. A healthy primary of that shard has each of their slots, unless the shard has offered it to another."""
+    if state is None or state.is_of(view.me.shard_id):
+        return False
+    kept = (node.slots for node in view.nodes.values() if state.is_of(node.shard_id) and not node.flags & FAILING)
+    return not state.slots & ~reduce(or_, (*kept, *(offer.slots for offer in state.offers)), 0)
 
 
 def why_no_copy(core: Core) -> str:

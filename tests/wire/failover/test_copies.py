@@ -9,6 +9,7 @@ import sys
 
 import pytest
 
+from shardkv.keyspace.slots import key_slot
 from tests.support.forks import run_admin
 from tests.support.manual import ROOT
 from tests.support.processes import Node, wait_for
@@ -292,3 +293,23 @@ def test_a_primary_that_was_reset_is_replaced_and_check_says_how_to_bring_it_bac
     advice = wait_for(lambda: re.search(pattern, run_admin("check", place(replicas[0])).stdout), 60)
     admin(*advice[0].split(), "--yes")
     assert_healthy(primary)
+
+
+@pytest.mark.parametrize("is_needed", [False, True])
+def test_a_replica_that_changes_its_shard_is_reported_only_if_that_may_need_its_files(cluster_nodes, is_needed):
+    nodes = cluster_nodes(6, **OPTIONS, cluster_replica_no_failover="yes", cluster_require_full_coverage="no")
+    admin("create-cluster", *map(place, nodes), "--replicas", 1, "--yes")
+    slot = key_slot(b"k")
+    [port] = [run[2][1] for run in ask(nodes[0], "CLUSTER", "SLOTS") if run[0] <= slot <= run[1]]
+    [primary] = [node for node in nodes if node.port == port]
+    [replica] = [node for node in nodes[3:] if ask(node, "ROLE")[2] == port]
+    other = next(node for node in nodes[:3] if node is not primary)
+    fill(primary, replicas=1)
+    if is_needed:
+        primary.kill()
+        wait_for(lambda: b"master,fail" in ask(replica, "CLUSTER", "NODES"), 60)
+    ask(replica, "CLUSTER", "REPLICATE", ask(other, "CLUSTER", "MYID"))
+    [folder] = wait_for(lambda: ask(replica, "DBSIZE") == 0 and kept_folders(replica), 60)
+    assert read_by_the_manual(folder) == len(KEYS)
+    assert (folder.name.encode() in ask(replica, "INFO")) == is_needed
+    assert (folder.name.encode() in ask(replica.restart(), "INFO")) == is_needed
