@@ -26,6 +26,8 @@ class Settings:
     allow_reads_when_down: bool = False
     allow_pubsubshard_when_down: bool = True
     allow_replica_migration: bool = True
+    changes_hosts: bool = False
+    """Whether ``add-host`` or ``remove-host`` is at work."""
     no_failover: bool = False
     validity_factor: int = 1
     """The maximum staleness of a failover candidate, in node timeouts; 0: no limit."""

@@ -451,3 +451,33 @@ def test_a_restarted_primary_serves_nothing_while_its_first_routes_wait_for_the_
     world.hosts["n0"].disk_seconds = 1
     world.restart("n0")
     assert not world.serving(SLOT)
+
+
+def empty_a_shard(seed, *, changes_hosts):
+    """The voter n6 gets a slot, and gives it back."""
+    world = cluster_with_empty_shard(seed, voters=False, quorum=True, changes_hosts=changes_hosts)
+    count = world._count_keys  # It counts all writes, also those of keys that have moved.
+    world._count_keys = lambda host: count(host) if host.machine.view.my_shard_primary.slots else 0
+    give_voters(world, "n2", "n4", "n6")
+    move(world, SLOT, "n0", "n6")
+    world.wait(1)
+    move(world, SLOT, "n6", "n0")
+    world.wait(3 * NODE_TIMEOUT)
+    return world
+
+
+@pytest.mark.parametrize("changes_hosts", [False, True])
+def test_an_emptied_shard_waits_for_the_tool_during_a_change_of_hosts(seed, changes_hosts):
+    world = empty_a_shard(seed, changes_hosts=changes_hosts)
+    primaries = [world.view(name).me.primary for name in ("n6", "n7")]
+    assert primaries == ([None, world.id("n6")] if changes_hosts else [world.id("n0")] * 2)
+
+
+@pytest.mark.parametrize("end", ["the change ends", "the voter is left alone"])
+def test_an_emptied_primary_that_has_waited_for_the_tool_follows_when(seed, end):
+    world = empty_a_shard(seed, changes_hosts=True)
+    if end == "the change ends":
+        world.reconfigure("n6", changes_hosts=False)
+    else:
+        assert world.order("n7", Replicate(world.id("n1"), empty=True)) == OK
+    follows(world, "n6", "n0")

@@ -162,3 +162,16 @@ def test_a_removal_that_leaves_too_few_hosts_is_refused():
 )
 def test_missing_copies_are_told_from_nodes_that_were_left_over(sizes, replicas):
     assert usual_replicas(sizes) == replicas
+
+
+@pytest.mark.parametrize("old", "abcd")
+def test_no_node_that_stays_syncs_twice_when_the_fourth_host_goes(old):
+    model, _ = changed(THREE, 2, host("d", 3))
+    _, steps = changed(model, 2, old=old)
+    syncs = Counter()
+    for step in steps:
+        before, model = model, step.after(model)
+        if isinstance(step, Attach | MoveSlots):
+            moved = {(node.id, node.primary) for node in model.members if node.host != old}
+            syncs.update(node for node, _ in moved - {(node.id, node.primary) for node in before.members})
+    assert list(syncs.values()) == [1, 1]

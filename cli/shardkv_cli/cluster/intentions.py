@@ -1,6 +1,7 @@
 """What the tools store in a cluster for their later runs: the number of replicas, and an unfinished change of hosts.
 
-Both are options of the cluster, so every node has them. The nodes themselves do not act on them.
+Both are options of the cluster, so every node has them. During a change of hosts, a shard that loses its last slot
+waits for the tool instead of following that slot. Apart from that, the nodes do not act on them.
 """
 
 from __future__ import annotations

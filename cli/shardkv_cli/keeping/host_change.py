@@ -21,7 +21,7 @@ from ..cluster.failover import require_electable
 from ..cluster.forecast import Forecast
 from ..cluster.forming import examine_one
 from ..cluster.intentions import HOST_CHANGE, WANTED_REPLICAS, Change, store
-from ..cluster.members import all_nodes_see, give_up_everywhere, join_or_reset, reset
+from ..cluster.members import give_up_everywhere, join_or_reset, reset
 from ..cluster.migration.atomic import ENDED, jobs_of
 from ..cluster.placement import most_shards
 from ..cluster.plan import Member as NewNode
@@ -45,7 +45,7 @@ from .planner import LONGEST_PLAN, Goal, Idle, Rule, next_step, plan
 
 #: After so many seconds of waiting, the user is told what for.
 _QUIET_SECONDS: Final = 10.0
-#: How long the nodes may take to see that a node has joined, or that an emptied shard replicates another.
+#: How long the nodes may take to see that a node has joined, and an emptied primary to delete its keys.
 _GOSSIP_SECONDS: Final = 10.0
 #: How long nodes that leave stay members after the last other step. Versions before 0.9.0 redirect clients only for so
 #: long, and a change of hosts that this one has displaced can end its step meanwhile.
@@ -368,9 +368,13 @@ class HostChange:
             await give_up_everywhere(seen, [lost], self._access)
         await carry_out(step, seen, self._access)
         if isinstance(step, MoveSlots) and len(step.slots) == len(step.source.slots):
-            follows = partial(all_nodes_see, seen, self._access, step.source.id, step.target.id)
-            with suppress(Failure):  # It does not with cluster-allow-replica-migration no.
-                await until("the emptied primary replicates the last target", follows, _GOSSIP_SECONDS)
+            with suppress(Failure):
+                await until("the emptied primary is free", partial(self._is_free, step.source), _GOSSIP_SECONDS)
+
+    async def _is_free(self, emptied: Member) -> bool:
+        """Whether a primary has deleted the keys that it has given away, so that it can replicate another."""
+        node = find(await survey(emptied.address, self._access), emptied.id)
+        return node.line.primary is not None or not node.keys
 
 
 def _lists(seen: Survey, node: str) -> bool:

@@ -132,15 +132,15 @@ def _excess_slots(model: ClusterModel, wants: Goal) -> dict[Member, int]:
 def _move(count: int, giver: Member, taker: Member, why: str) -> Step:
     """The front's slot goes last, because moving it disconnects the clients of the endpoint ports."""
     slots = sorted(giver.slots, key=lambda slot: (slot == FRONT_SLOT, slot))
-    return MoveSlots(tuple(slots[:count]), giver, taker, why)
+    return MoveSlots(tuple(slots[:count]), giver, taker, why, follows=False)
 
 
 # The rules ----------------------------------------------------------------------------------------------------------
 
 
 def _drain(model: ClusterModel, wants: Goal) -> Step | None:
-    """The nodes of an emptied shard replicate the last target. That is the shard with most copies, so that they are
-    surplus there, and free to go where they are needed."""
+    """The nodes of an emptied shard wait for the later rules. Those of versions before 0.11.0 replicate the last
+    target instead. That is the shard with most copies, so that they are surplus there, and free to go elsewhere."""
     excess = _excess_slots(model, wants)
     if not (givers := [owner for owner in _by_address(model.owners) if owner not in excess]):
         return None

@@ -25,6 +25,7 @@ class Member:
     ``gone``: it has failed and been silent for longer than the limit. A spare that ``votes`` is a witness, and stays
     one. ``leaving``: its host is being removed. ``electable``: it may be promoted to spread the primaries.
     ``may_run``: it does not answer but is not lost, so it can be replaced, and must not be forgotten.
+    ``successor``: a plan has given its last slot to this node, and it has not followed.
     """
 
     id: str
@@ -37,6 +38,7 @@ class Member:
     leaving: bool = False
     electable: bool = True
     may_run: bool = False
+    successor: str | None = None
 
     @property
     def host(self) -> str:
@@ -95,6 +97,12 @@ class ClusterModel:
         return replace(self, members=tuple(fresh.get(member.id, member) for member in self.members))
 
 
+def _with_lone_voters_following(model: ClusterModel) -> ClusterModel:
+    """An emptied primary that votes follows its last slot once it has no replica, also during a change of hosts."""
+    lone = (node for node in model.members if node.successor and node.votes and not model.replicas_of(node))
+    return model.but(*(replace(node, primary=node.successor, successor=None) for node in lone))
+
+
 # the steps ----------------------------------------------------------------------------------------------------------
 
 
@@ -146,7 +154,9 @@ class Attach(_Change):
         return admin_command("remove-node", self.primary.address, self.spare.address)
 
     def after(self, model: ClusterModel) -> ClusterModel:
-        return model.but(replace(self.spare, primary=self.primary.id))
+        moved = (self.spare, *model.replicas_of(self.spare))
+        model = model.but(*(replace(node, primary=self.primary.id, successor=None) for node in moved))
+        return _with_lone_voters_following(model)
 
 
 @dataclass(frozen=True, slots=True)
@@ -211,13 +221,14 @@ class HandOver(_Change):
 @dataclass(frozen=True, slots=True)
 class MoveSlots(_Change):
     """Slots move between primaries. Moving them to a spare creates a shard. A shard that loses its last slot
-    replicates the new owner."""
+    replicates the new owner if it ``follows``, which it does not during a change of hosts."""
 
     word: ClassVar = "move-slots"
     slots: tuple[int, ...]
     source: Member
     target: Member
     why: str
+    follows: bool = True
 
     def __str__(self) -> str:
         ranges = show_ranges(to_ranges(self.slots))
@@ -231,9 +242,12 @@ class MoveSlots(_Change):
 
     def after(self, model: ClusterModel) -> ClusterModel:
         source = replace(self.source, slots=self.source.slots.difference(self.slots))
-        emptied = [] if source.slots else [source, *model.replicas_of(source)]
-        followers = (replace(member, primary=self.target.id) for member in emptied)
-        return model.but(source, replace(self.target, slots=self.target.slots.union(self.slots)), *followers)
+        model = model.but(source, replace(self.target, slots=self.target.slots.union(self.slots)))
+        if source.slots:
+            return model
+        if self.follows:
+            return Attach(source, self.target, self.why).after(model)
+        return _with_lone_voters_following(model.but(replace(source, successor=self.target.id)))
 
 
 @dataclass(frozen=True, slots=True)

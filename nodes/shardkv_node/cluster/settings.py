@@ -24,6 +24,7 @@ def settings_of(config: Config, relay_key: bytes = b"", shared_digest: bytes = b
         allow_reads_when_down=config.cluster_allow_reads_when_down,
         allow_pubsubshard_when_down=config.cluster_allow_pubsubshard_when_down,
         allow_replica_migration=config.cluster_allow_replica_migration,
+        changes_hosts=bool(config.cluster_host_change),
         no_failover=config.cluster_replica_no_failover,
         validity_factor=config.cluster_replica_validity_factor,
         migration_barrier=config.cluster_migration_barrier,

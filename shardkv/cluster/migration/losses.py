@@ -76,8 +76,16 @@ def follow_successor(core: Core) -> None:
         return
     leader = view.successor_of(taker)
     is_done = not (core.data.keys or view.importing or view.offers or core.is_unsettled)
-    if is_done and leader.slots and is_confirmed(core):
+    if is_done and leader.slots and is_confirmed(core) and not _waits_for_the_tool(core):
         core.log("verbose", f"{taker.id} has taken this shard's last slot.")
         core.log("notice", f"Configuration change detected. Reconfiguring myself as a replica of {leader.id}")
         core.losses.successor = None
         core.follow(leader.id)
+
+
+def _waits_for_the_tool(core: Core) -> bool:
+    """During a change of hosts, the tool gives each node of an emptied shard its place, and a full sync before that
+    would be wasted. But it would take a voter without slots and replicas for a witness, and leave it without data."""
+    view = core.view
+    is_alone = all(node.failing for node in view.replicas_of(view.myself))
+    return core.settings.changes_hosts and not (is_alone and view.myself in view.voter_list.ids)

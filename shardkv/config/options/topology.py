@@ -371,7 +371,8 @@ class Cluster(Table, title="cluster"):
     cluster_host_change = Option(
         Text(),
         "",
-        "The change of hosts that shardkv-admin has begun and not finished. An empty value cancels it.",
+        "The change of hosts that shardkv-admin has begun and not finished. An empty value cancels it. "
+        "Meanwhile a primary that gives its last slot away does not become a replica by itself.",
         scope=EQUAL,
     )
     cluster_migration_barrier = Option(
