@@ -228,7 +228,8 @@ class ServerProcess(Started):
         self.port = port
 
     def ask_to_end(self) -> None:
-        """Request a graceful shutdown without waiting."""
+        """Request a graceful shutdown without waiting. The node does not wait for its clients to move."""
+        self.signal(signal.SIGURG)
         self.signal(signal.SIGTERM)
         self.resume()
 

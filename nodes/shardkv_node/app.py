@@ -384,7 +384,9 @@ class Node:
         self.world.note_startup_memory()
         with ExitStack() as stack:
             stack.callback(sigterm.ignore)
-            signals = stack.enter_context(trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT, signal.SIGHUP))
+            signals = stack.enter_context(
+                trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGURG)
+            )
             sigterm.note_serving()
             self._write_pid_file()  # not sooner, because only a node that serves removes it again
             self.log("notice", "Server initialized")
@@ -466,6 +468,10 @@ class Node:
             if number == signal.SIGHUP:
                 continue  # keep running when the terminal closes
             stopping = self.engine.replication.stopping
+            if number == signal.SIGURG or stopping.waiting:
+                stopping.hurry()
+            if number == signal.SIGURG:
+                continue  # It precedes a SIGTERM. Two of those could arrive as one, and a starting node ignores this.
             is_certain = self.world.stopping.is_set()
             if number == signal.SIGINT and (is_certain or (stopping.waiting and stopping.by_signal)):
                 self.log("warning", "You insist... exiting now.")

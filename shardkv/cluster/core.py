@@ -23,6 +23,7 @@ from zlib import crc32
 
 from .bus.messages import (
     DISCOVERED,
+    STOPPING,
     UNCONFIRMED,
     UNSETTLED,
     VERSION,
@@ -86,6 +87,7 @@ class Core:
         self.data = Progress(0)
         self.position = Position(loading=True)
         self.discovered = False
+        self.is_stopping = False
         # Who may serve
         self.left_shard_at = float("-inf")
         """When this node last changed its shard. An answer to a request up to then is about the former shard."""
@@ -423,7 +425,7 @@ class Core:
         """The header of this node's messages. The object is reused until a field changes."""
         view, me, speaks_for = self.view, self.view.me, self.view.my_shard_primary
         mflags = DISCOVERED * self.discovered | UNSETTLED * self.is_unsettled | self.manual.flags
-        mflags |= UNCONFIRMED * (me.is_primary and not self.has_certain_claims)
+        mflags |= UNCONFIRMED * (me.is_primary and not self.has_certain_claims) | STOPPING * self.is_stopping
         key = (
             me,
             speaks_for,

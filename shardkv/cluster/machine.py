@@ -500,7 +500,10 @@ class ClusterMachine:
     def liveness(self) -> dict[NodeId, Liveness]:
         """When each node was last heard from, by id, including this node."""
         core = self._core
-        seen = {self.view.myself: Liveness(offset=core.data.offset, keys=core.data.keys, loading=core.position.loading)}
+        own = Liveness(
+            offset=core.data.offset, keys=core.data.keys, loading=core.position.loading, stopping=core.is_stopping
+        )
+        seen = {self.view.myself: own}
         for peer in core.peers.values():
             up = peer.links.outbound is not None and not core.view.nodes[peer.id].flags & NOADDR
             loading = peer.announced.position is not None and peer.announced.position.loading
@@ -511,6 +514,7 @@ class ClusterMachine:
                 up,
                 peer.announced.keys,
                 loading,
+                peer.announced.is_stopping,
             )
         return seen
 

@@ -15,6 +15,7 @@ from .bus.messages import (
     DISCOVERED,
     LEADERS_VERSION,
     RESIGNING,
+    STOPPING,
     UNCONFIRMED,
     Alert,
     AuthAck,
@@ -223,7 +224,7 @@ def _record_announced(core: Core, peer: Peer, header: Header) -> None:
     announced.summary, announced.relay_key = header.summary, header.relay_key
     announced.offset, announced.keys, announced.position = header.offset, header.keys, header.position
     announced.is_in_shard = header.shard_id == core.view.me.shard_id or header.primary == core.view.myself
-    announced.discovered = bool(header.mflags & DISCOVERED)
+    announced.discovered, announced.is_stopping = bool(header.mflags & DISCOVERED), bool(header.mflags & STOPPING)
     announced.shares_config, announced.takes_secret = header.shared is not None, header.takes_secret
     announced.is_since_0_8, announced.is_before_0_9 = bool(header.version), header.version < LEADERS_VERSION
     announced.knows_voters = header.voters is not None

@@ -181,6 +181,13 @@ class Resign:
 
 
 @dataclass(frozen=True, slots=True)
+class AnnounceStop:
+    """Tell all nodes that this one is about to stop, or that it no longer is."""
+
+    is_stopping: bool = True
+
+
+@dataclass(frozen=True, slots=True)
 class NoteDiscovery:
     """A Sentinel client has asked for an address: let all nodes know that the cluster has such clients."""
 
@@ -240,6 +247,7 @@ AdminCommand: TypeAlias = (
     | Replicate
     | Failover
     | Resign
+    | AnnounceStop
     | NoteDiscovery
     | SetVoters
     | SetConfigEpoch

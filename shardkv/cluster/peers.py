@@ -169,6 +169,7 @@ class Announced:
     """The last ``Header.fence``. A primary that has forgotten it in a restart clears it only once it is confirmed."""
     discovered: bool = False
     """Whether a Sentinel client has asked the peer for an address."""
+    is_stopping: bool = False
 
 
 @dataclass(slots=True)
@@ -267,3 +268,4 @@ class Liveness:
     connected: bool = True
     keys: int = 0
     loading: bool = False
+    stopping: bool = False

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from .bus.messages import (
     DISCOVERED,
+    STOPPING,
     UNCONFIRMED,
     UNSETTLED,
     Alert,
@@ -66,7 +67,7 @@ def is_routine(core: Core, event: Event, reported: Progress) -> bool:
     ``reported`` is the last ``Progress`` before the event."""
     if type(event) is Received:
         message = event.message
-        if message.header.mflags & ~(DISCOVERED | UNSETTLED | UNCONFIRMED) or message.header.strays:
+        if message.header.mflags & ~(DISCOVERED | STOPPING | UNSETTLED | UNCONFIRMED) or message.header.strays:
             return False
         return message.agreed and is_up_to_date(core) if type(message) is SyncAck else type(message) in _MESSAGES
     if type(event) is Progress:

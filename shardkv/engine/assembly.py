@@ -42,9 +42,11 @@ from ..state.observers.observers import Observers
 from ..state.observers.push_messages import Messages
 from ..state.observers.watch import Watches
 from ..state.readiness import Readiness
+from ..state.replication.departure import Departure
 from ..state.replication.downstream import Downstream
 from ..state.replication.propagation import Propagation
 from ..state.replication.replication import Replication
+from ..state.replication.shutdown import Stopping
 from ..state.scripting.calls import ScriptCalls
 from ..state.scripting.checks import ScriptChecks
 from ..state.scripting.scripts import Scripts
@@ -124,8 +126,22 @@ def assemble(
     downstream = Downstream(
         config, world, rng, readiness, time, stats, sessions, history, primary, sharding, propagation, names
     )
+    departure = Departure(stats, sessions, waiting, commands, sharding)
+    stopping = Stopping(config, world, readiness, time, sessions, waiting, downstream, sharding, departure)
     ctx.replication = replication = Replication(
-        config, world, readiness, time, stats, sessions, sharding, propagation, waiting, clients, keys, downstream
+        config,
+        world,
+        readiness,
+        time,
+        stats,
+        sessions,
+        sharding,
+        propagation,
+        waiting,
+        clients,
+        keys,
+        downstream,
+        stopping,
     )
 
     checks = ScriptChecks(config, readiness, sharding, access, routes, replication)

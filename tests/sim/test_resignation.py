@@ -7,7 +7,8 @@ from itertools import count
 import pytest
 from shardkv_testing.simulation.network import Cluster
 
-from shardkv.cluster.orders import Resign
+from shardkv.cluster.admin.describe import nodes_text, readable_replicas
+from shardkv.cluster.orders import AnnounceStop, Resign
 from tests.sim.durable_world import DurableWorld
 
 
@@ -75,3 +76,25 @@ def test_with_quorum_durability_it_stays_until_its_successor_leads(seed: int) ->
     assert view.in_sync[view.me.shard_id].since[1] == view.myself
     world.wait(2)
     assert world.serving(0) == ["n3"]
+
+
+def test_all_nodes_take_a_stopping_node_without_slots_off_their_maps_until_it_returns(shards: Cluster) -> None:
+    def off_the_maps() -> set[frozenset[str]]:
+        shards.wait(0.1)
+        found = set()
+        for name in shards.hosts:
+            view, seen = shards.view(name), shards.machine(name).liveness()
+            failed = {line.split()[0] for line in nodes_text(view, seen).splitlines() if "fail" in line}
+            assert failed.isdisjoint(node.id for node in readable_replicas(view, seen))
+            assert not any(node.failing for node in view.nodes.values())
+            found.add(frozenset(failed))
+        return found
+
+    for name in ("n0", "n4", "n5"):
+        shards.order(name, AnnounceStop())
+    assert off_the_maps() == {frozenset(map(shards.id, ("n4", "n5")))}
+    shards.order("n4", AnnounceStop(is_stopping=False))
+    shards.crash("n5")
+    shards.restart("n5")
+    shards.wait(0.5)
+    assert off_the_maps() == {frozenset()}

@@ -69,6 +69,8 @@ class Record:
     def stop(self, number: signal.Signals, seconds: float) -> bool:
         """Signals the launcher, or the nodes that it has left behind. Returns whether all have ended in that time."""
         living = self.living
+        for _, node in self.nodes:
+            node.send(signal.SIGURG)  # The node will not wait for its clients to move.
         # A running launcher stops its own nodes. A second signal would make them exit immediately.
         for one in living[:1] if self.launcher in living and number is signal.SIGTERM else living:
             one.send(number)

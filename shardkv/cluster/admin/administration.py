@@ -27,6 +27,7 @@ from ..orders import (
     AcceptSlots,
     AddSlots,
     AdminCommand,
+    AnnounceStop,
     BumpEpoch,
     DelSlots,
     DoubtSlots,
@@ -299,6 +300,12 @@ def _save_config(core: Core, order: SaveConfig) -> Reply:
     return OK
 
 
+def _announce_stop(core: Core, order: AnnounceStop) -> Reply:
+    core.is_stopping = order.is_stopping
+    announce(core)
+    return OK
+
+
 def _note_discovery(core: Core, order: NoteDiscovery) -> Reply:
     core.discovered = True
     announce(core)
@@ -322,6 +329,7 @@ _PERFORMERS: Final[dict[type, Callable[[Core, Any], Reply]]] = {
     Replicate: _replicate,
     Failover: fail_over,
     Resign: resign,
+    AnnounceStop: _announce_stop,
     NoteDiscovery: _note_discovery,
     SetVoters: set_voters,
     ResetNode: _reset,

@@ -2,12 +2,15 @@
 
 All are pure functions of a view, ``machine.liveness()`` and the settings. ``tls``: the client is connected over TLS and
 gets TLS ports.
+
+A node without slots that is about to stop is shown as failed. Redis has no flag for that state, and this one makes
+client libraries leave the node while it still answers.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import Any
 
@@ -59,7 +62,12 @@ def replicas_lines(view: ClusterView, seen: Seen, primary: NodeId, tls: bool = F
 
 def _line(view: ClusterView, node: Node, seen: Seen, tls: bool) -> str:
     address = f"{node.ip}:{client_port(node, tls)}@{node.bus_port}" + (f",{node.hostname}" if node.hostname else "")
-    return node_line(view, node, seen.get(node.id, _UNHEARD), address)
+    return node_line(view, _as_shown(node, seen), seen.get(node.id, _UNHEARD), address)
+
+
+def _as_shown(node: Node, seen: Seen) -> Node:
+    is_leaving = seen.get(node.id, _UNHEARD).stopping and not node.slots
+    return replace(node, flags=node.flags & ~PFAIL | FAIL) if is_leaving else node
 
 
 def info_text(
@@ -192,7 +200,7 @@ def _member_reply(node: Node, primary: Node, seen: Seen, settings: Settings) -> 
 
 
 def _health(node: Node, seen: Seen) -> bytes:
-    if node.failing:
+    if _as_shown(node, seen).failing:
         return b"fail"
     heard = seen.get(node.id, _UNHEARD)
     return b"loading" if node.is_replica and (heard.loading or not heard.offset) else b"online"

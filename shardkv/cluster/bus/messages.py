@@ -36,6 +36,9 @@ DISCOVERED: Final = 32
 """Header.mflags: a Sentinel client has asked the sender for an address since it started."""
 UNCONFIRMED: Final = 64
 """Header.mflags: the sender is a primary that another node may have replaced (``confirmation.py``)."""
+STOPPING: Final = 128
+"""Header.mflags: the sender is about to stop, so clients should take it off their slot maps (``describe.py``). No rule
+of the cluster depends on it, and versions before 0.11.0 ignore it."""
 
 
 @dataclass(frozen=True, slots=True)

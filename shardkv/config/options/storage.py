@@ -75,7 +75,11 @@ class Snapshots(Table, title="snapshotting"):
         ("default",),
         "The SHUTDOWN options used on SIGTERM. failover: a primary of a cluster first lets a replica take over.",
     )
-    shutdown_timeout = Option(Integer(0), 10, "Seconds that a shutdown waits for replicas to catch up.")
+    shutdown_timeout = Option(
+        Integer(0),
+        10,
+        "Seconds that a shutdown waits for replicas to catch up, and that a cluster node redirects its clients before.",
+    )
 
 
 class Durability(Table, title="durability"):

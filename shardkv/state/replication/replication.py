@@ -72,6 +72,7 @@ class Replication:
         clients: Clients,
         keys: Keys,
         downstream: Downstream,
+        stopping: Stopping,
     ) -> None:
         self._config = config
         self._world = world
@@ -109,7 +110,7 @@ class Replication:
         )
         self.syncs = Synchronizing(config, world, readiness, time, sessions, sharding, downstream, lambda: self.stale)
         self.acks = Acknowledgements(time, stats, waiting, downstream, self.syncs, self.failover, propagation.synced)
-        self.stopping = Stopping(config, world, readiness, time, sessions, waiting, downstream, sharding)
+        self.stopping = stopping
         clients.on_disconnect = self.gone
         readiness.on_unpause = self._unpaused
         downstream.check_min_replicas()

@@ -3,12 +3,16 @@
 Writes are paused meanwhile, and SHUTDOWN ABORT cancels it. A second SHUTDOWN waits for the first. With FAILOVER, a
 primary of a cluster first lets a replica take over (``cluster/failover/resignation.py``).
 
+A cluster node without slots first redirects its clients while it is in use (``departure.py``), also for at most
+``shutdown-timeout``. It may be elected meanwhile, or join an in-sync set, so with FAILOVER it resigns again afterwards.
+
 A primary refuses SHUTDOWN while it writes its initial AOF. The sender of a signal would not learn of a refusal, so
 after a signal the node keeps serving until that file is complete, and shuts down then.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from ...config import Config
@@ -22,6 +26,7 @@ from ..observers.blocking import BlockedClients
 from ..readiness import Readiness
 from ..sharding.sharding import Sharding
 from ..world import World
+from .departure import Departure
 from .downstream import Downstream
 
 _FAILED = "ERR Errors trying to SHUTDOWN. Check logs."
@@ -40,11 +45,12 @@ class _Order:
 
 @dataclass(frozen=True, slots=True)
 class _Request:
-    """The options of a shutdown, and the time of its request in Unix milliseconds."""
+    """The options of a shutdown, and when its current step began, in Unix milliseconds."""
 
     save: bool | None
     now: bool
     force: bool
+    failover: bool
     since: int
 
 
@@ -61,8 +67,12 @@ class Stopping:
         waiting: BlockedClients,
         downstream: Downstream,
         sharding: Sharding,
+        departure: Departure,
     ) -> None:
         self._sharding = sharding
+        self._departure = departure
+        self._waits_for_clients = True  #: False once that wait is over or unwanted
+        self._after_clients: _Request | None = None  #: This shutdown waits for its clients to move.
         self._failover: _Request | None = None  #: This shutdown waits for a successor.
         self._after_aof: _Request | None = None  #: This shutdown waits for the initial AOF.
         self._config = config
@@ -77,31 +87,57 @@ class Stopping:
 
     @property
     def waiting(self) -> bool:
-        """Whether a shutdown is waiting for replicas or for the initial AOF."""
-        return self._order is not None or self._failover is not None or self._after_aof is not None
+        """Whether a shutdown is waiting for replicas, for clients or for the initial AOF."""
+        return bool(self._order or self._failover or self._after_clients or self._after_aof)
 
     @property
     def left(self) -> int | None:
         """The milliseconds until its deadline, or None."""
         if self._failover is not None or self._after_aof is not None:
             return self._config.shutdown_timeout * 1000  # it has not begun to run
+        if self._after_clients is not None:
+            return max(0, self._after_clients.since + self._config.shutdown_timeout * 1000 - self._time.now)
         return None if self._order is None else max(0, self._order.until - self._time.now)
 
     def begin(self, *, save: bool | None, now: bool, force: bool, failover: bool = False) -> bool:
-        """Shut down. ``save`` None saves if there are save points, ``now`` does not wait for replicas, and ``force``
-        ignores errors. ``failover``: let a replica take over first. Returns False while waiting. Raises OSError, and
-        then the node keeps running."""
+        """Shut down. ``save`` None saves if there are save points, ``now`` waits for neither replicas nor clients,
+        and ``force`` ignores errors. ``failover``: let a replica take over first. Returns False while waiting. Raises
+        OSError, and then the node keeps running."""
         if force:
             self._after_aof = None
+        if now or self._readiness.busy is not None:
+            self.hurry()
+            self._after_clients = None
         if self.waiting:
             return False
         self._log("warning", "User requested shutdown...")
-        request = _Request(save, now, force, self._time.now)
-        if failover and self._readiness.busy is None and self._resigns(0):
+        self._departure.begin()
+        try:
+            return self._resign_and_stop(_Request(save, now, force, failover, self._time.now))
+        except OSError:
+            self._cancel()
+            raise
+
+    def hurry(self) -> None:
+        """Let the pending shutdown, or else the next one, not wait for clients."""
+        self._waits_for_clients = False
+
+    def _resign_and_stop(self, request: _Request) -> bool:
+        self._is_in_use()  # Clients must not take this node for a replica to read from once it has handed over.
+        if request.failover and self._readiness.busy is None and self._resigns(0):
             self._log("notice", "Asking a replica to take over before shutting down.")
             self._failover = request
             return False
-        return self._stop(request)
+        return not self._begins_to_redirect(request) and self._stop(request)
+
+    def _is_in_use(self) -> bool:
+        return self._waits_for_clients and self._config.shutdown_timeout > 0 and self._departure.watch(self._time.now)
+
+    def _begins_to_redirect(self, request: _Request) -> bool:
+        if self._departure.can_redirect and self._is_in_use():
+            self._log("notice", "Redirecting clients before shutting down.")
+            self._after_clients = replace(request, since=self._time.now)
+        return self._after_clients is not None
 
     def _resigns(self, milliseconds: int) -> bool:
         cluster = self._sharding.cluster
@@ -132,6 +168,8 @@ class Stopping:
         """Continue a pending shutdown if what it waits for has happened, or if its deadline has passed."""
         if self._failover is not None and not self._resigns(max(0, now - self._failover.since)):
             self._end_failover(self._failover)
+        if self._after_clients is not None:
+            self._check_clients(self._after_clients)
         if self._after_aof is not None:
             self._check_aof(self._after_aof)
         order = self._order
@@ -148,19 +186,29 @@ class Stopping:
         self._failover = None
         replaced = self._sharding.cluster is not None and self._sharding.cluster.machine.view.me.is_replica
         self._log("notice", "A replica has taken over." if replaced else "No replica has taken over.")
-        self._resume(replace(request, now=request.now or replaced))
+        if not self._begins_to_redirect(request):
+            self._resume(self._stop, replace(request, now=request.now or replaced))
+
+    def _check_clients(self, request: _Request) -> None:
+        is_in_use = self._is_in_use()
+        if is_in_use and self.left and self._departure.can_redirect:
+            return
+        if is_in_use:
+            self._log("notice", "Shutting down although clients still send requests.")
+        self._after_clients, self._waits_for_clients = None, False
+        self._resume(self._resign_and_stop, replace(request, since=self._time.now))
 
     def _check_aof(self, request: _Request) -> None:
         if not self._lacks_aof:
             self._after_aof = None
-            self._resume(request)
+            self._resume(self._stop, request)
         elif not self._readiness.aof.rewrite_ok:
             self._log("warning", "The initial AOF could not be written, can't exit.")
             self._cancel()
 
-    def _resume(self, request: _Request) -> None:
+    def _resume(self, step: Callable[[_Request], bool], request: _Request) -> None:
         try:
-            self._stop(request)
+            step(request)
         except OSError:
             self._cancel()  # the log has the reason
 
@@ -173,8 +221,9 @@ class Stopping:
 
     def _cancel(self) -> None:
         """Reply with an error to the clients blocked in SHUTDOWN, and resume writes."""
-        self._order = self._failover = self._after_aof = None
-        self.by_signal = False
+        self._order = self._failover = self._after_clients = self._after_aof = None
+        self.by_signal, self._waits_for_clients = False, True
+        self._departure.cancel()
         for session in list(self._sessions.values()):
             if session.blocked is not None and session.blocked.command.name == "shutdown":
                 self._waiting.end(session, ReplyError(_FAILED))

@@ -31,7 +31,7 @@ SLOTS = SlotMap(
 )
 SHARDS = SlotMap(
     lambda view, seen, settings, tls: describe.shards_reply(view, seen, settings),
-    lambda view, seen: [(each.offset, each.loading) for each in seen.values()],
+    lambda view, seen: [(each.offset, each.loading, each.stopping) for each in seen.values()],
 )
 NODES = SlotMap(
     lambda view, seen, settings, tls: Verbatim(describe.nodes_text(view, seen, tls).encode()), lambda view, seen: seen

@@ -1,0 +1,88 @@
+"""A cluster node that is about to stop lets its clients move to other nodes first.
+
+A cluster client learns of a change only when it reads the slot map, and some do that only every few seconds. Until then
+it would dial a closed port. So a node that is in use has all nodes take it off their slot maps, and redirects the
+requests that still arrive, including the reads of READONLY clients.
+
+A node is *in use* while clients send requests with keys, or PUBLISH, to its own ports. Monitoring, probes, other nodes
+and ``shardkv-admin`` do not count. Nor do idle subscribers and the clients of the endpoint ports, because nothing
+but a closed connection makes them move.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from ..clients.reserve import is_privileged
+from ..clients.sessions import Sessions
+from ..dispatch import Commands
+from ..late_modules import orders
+from ..observers.blocking import BlockedClients
+from ..session import Session
+from ..sharding.sharding import Sharding
+from ..statistics.stats import Stats
+
+#: A node is no longer in use after this many milliseconds without a request.
+QUIET_MS: Final = 2000
+#: The commands that count as use although they have no keys.
+_WITHOUT_KEYS: Final = frozenset({"exec", "publish"})
+
+
+class Departure:
+    """Watches the use of a node during one shutdown. Times are Unix milliseconds."""
+
+    def __init__(
+        self, stats: Stats, sessions: Sessions, waiting: BlockedClients, commands: Commands, sharding: Sharding
+    ) -> None:
+        self._stats = stats
+        self._sessions = sessions
+        self._waiting = waiting
+        self._commands = commands
+        self._sharding = sharding
+        self._redirections = 0
+        self._used_at = 0
+
+    def begin(self) -> None:
+        """A shutdown begins."""
+        self._redirections, self._used_at = self._stats.errors.get("MOVED", 0), 0
+
+    def watch(self, now: int) -> bool:
+        """Return whether the node is in use. If it is, send its clients elsewhere."""
+        if self._sharding.cluster is None:
+            return False
+        # The counter also shows the clients that have disconnected since the last look.
+        before, self._redirections = self._redirections, self._stats.errors.get("MOVED", 0)
+        used = (
+            now if session.held else session.last_seen for session in self._sessions.values() if self._uses(session)
+        )
+        self._used_at = now if self._redirections > before else max(self._used_at, max(used, default=0))
+        is_in_use = now < self._used_at + QUIET_MS
+        if is_in_use:
+            self._announce(is_stopping=True)
+        return is_in_use
+
+    def _uses(self, session: Session) -> bool:
+        """Whether a connection is that of an application, by its last request."""
+        if session.is_primary or session.mode.hides_cluster or is_privileged(session):
+            return False
+        command = self._commands.names.table.spellings.get(session.last_command.encode())
+        return command is not None and (bool(command.keys) or command.name in _WITHOUT_KEYS)
+
+    @property
+    def can_redirect(self) -> bool:
+        """Whether other nodes serve all slots. A node that has been removed remembers who did."""
+        cluster = self._sharding.cluster
+        if cluster is None or cluster.view.me.slots:
+            return False
+        return cluster.view.state == "ok" or self._sharding.former_view is not None
+
+    def cancel(self) -> None:
+        """The node keeps running, so its clients may return."""
+        self._announce(is_stopping=False)
+
+    def _announce(self, *, is_stopping: bool) -> None:
+        cluster, reads = self._sharding.cluster, self._sharding.replica_reads
+        if cluster is not None and reads.redirects != is_stopping:
+            reads.redirects = is_stopping
+            cluster.order(orders.AnnounceStop(is_stopping))
+            self._waiting.refuse(self._commands.routes.waiting_refusal)

@@ -1,0 +1,165 @@
+"""A node that is asked to stop redirects its clients while it is in use, and no longer.
+
+The timeouts are so long that only what a test does can end a wait.
+"""
+
+from __future__ import annotations
+
+import signal
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import pytest
+
+from tests.support.forks import run_admin
+from tests.support.ports import free_port
+from tests.support.processes import Node, wait_for
+from tests.support.wire import Client
+from tests.support.wire_replies import Refusal
+from tests.support.writers import Writer
+from tests.wire.admin.test_remedies import ask
+from tests.wire.admin.test_voters import place
+from tests.wire.failover.test_shutdown_failover import role, shard
+
+pytestmark = [pytest.mark.wire, pytest.mark.extended]
+
+OPTIONS = {"shutdown_on_sigterm": "failover", "shutdown_timeout": 600}
+REDIRECTING = "Redirecting clients before shutting down."
+
+
+@pytest.fixture
+def pair(cluster_nodes) -> list[Node]:
+    primary, replica = nodes = shard(cluster_nodes, 2, **OPTIONS)
+    ask(primary, "SET", "count", 1)
+    wait_for(lambda: listed(primary) == listed(replica) == {primary.port, replica.port}, 60)
+    return nodes
+
+
+def listed(node: Node) -> set[int]:
+    return {each[1] for each in ask(node, "CLUSTER", "SLOTS")[0][2:]}
+
+
+def is_moved(reply: object) -> bool:
+    return isinstance(reply, Refusal) and reply.code == "MOVED"
+
+
+@contextmanager
+def in_use(node: Node, *words: object) -> Iterator[Client]:
+    """A reader that never leaves, and another connection. A blocked read keeps the node in use until the stop, however
+    slow this machine is."""
+
+    def send(client: Client, numbers: range) -> range:
+        client.pipeline([("READONLY",), words or ("GET", "count")])
+        return numbers
+
+    with node.client() as blocked, Writer(node.client, send, pause=0.01) as reader:
+        blocked.must("READONLY")
+        blocked.send("XREAD", "BLOCK", 0, "STREAMS", "{count}events", "$")
+        reader.goes_on()
+        yield blocked
+
+
+def stop_until_it_redirects(node: Node) -> None:
+    node.signal(signal.SIGTERM)
+    wait_for(lambda: REDIRECTING in node.log, 60)
+
+
+@pytest.mark.parametrize("stopped", [0, 1], ids=["primary", "replica"])
+def test_it_leaves_the_slot_maps_and_redirects_until_its_clients_have_moved(pair, stopped) -> None:
+    node, other = pair[stopped], pair[1 - stopped]
+    with in_use(node) as client:
+        wait_for(lambda: b"blocked_clients:1" in ask(node, "INFO"))
+        stop_until_it_redirects(node)
+        assert client.read().code in ("MOVED", "UNBLOCKED")
+        assert client("GET", "count").text.endswith(place(other))
+        wait_for(lambda: listed(node) == listed(other) == {other.port})
+        assert b"slave,fail" in ask(other, "CLUSTER", "NODES")
+        assert b"shutdown_in_milliseconds" in ask(node, "INFO")
+    assert node.process.wait(60) == 0
+    node.start()
+    wait_for(lambda: ask(other, "INCR", "count") and listed(other) == {node.port, other.port}, 60)
+
+
+def test_a_publisher_counts_as_use(pair) -> None:
+    def publish(client: Client, numbers: range) -> range:
+        client.must("PUBLISH", "news", numbers[0])
+        return numbers
+
+    _, replica = pair
+    with Writer(replica.client, publish, pause=0.01) as publisher:
+        publisher.goes_on()
+        stop_until_it_redirects(replica)
+    assert replica.process.wait(60) == 0
+
+
+def test_monitoring_subscribers_the_tool_and_the_endpoint_port_hold_no_node_up(pair) -> None:
+    _, replica = pair
+    for node in pair:
+        ask(node, "CONFIG", "SET", "endpoint-port", port := free_port())
+    with replica.client() as monitor, replica.client() as subscriber, replica.client() as tool:
+        subscriber("SUBSCRIBE", "news")
+        tool.pipeline([("CLIENT", "CAPA", "cluster"), ("READONLY",), ("GET", "count")])
+        monitor.pipeline([("PING",), ("CLUSTER", "NODES"), ("DBSIZE",), ("INFO",)])
+        with Client(replica.host, port, timeout=60) as relayed:
+            relayed.must("INCR", "count")
+            replica.signal(signal.SIGTERM)
+            assert replica.process.wait(60) == 0
+    assert REDIRECTING not in replica.log
+
+
+def shut_down_now(node: Node) -> None:
+    with node.client() as client:
+        client.send("SHUTDOWN", "NOW")
+        assert client.hung_up(60)
+
+
+ENDS = {
+    "the timeout": lambda node: ask(node, "CONFIG", "SET", "shutdown-timeout", 1),
+    "a second signal": lambda node: node.signal(signal.SIGTERM),
+    "SHUTDOWN NOW": shut_down_now,
+}
+
+
+@pytest.mark.parametrize("end", ENDS)
+def test_a_client_that_never_moves_holds_it_only_until(pair, end) -> None:
+    primary, _ = pair
+    with in_use(primary):
+        stop_until_it_redirects(primary)
+        ENDS[end](primary)
+        assert primary.process.wait(60) == 0
+
+
+def test_a_fixture_does_not_wait_for_clients(pair) -> None:
+    primary, replica = pair
+    with in_use(primary):
+        assert primary.terminate(60) == 0
+    assert (REDIRECTING in primary.log, role(replica)) == (False, "master")
+
+
+def test_an_aborted_shutdown_brings_the_readers_back(pair) -> None:
+    primary, replica = pair
+    with in_use(replica), replica.client() as client:
+        stop_until_it_redirects(replica)
+        client.must("READONLY")
+        assert is_moved(client("GET", "count"))
+        client.must("SHUTDOWN", "ABORT")
+        assert client("GET", "count") == b"1"
+        wait_for(lambda: listed(primary) == {primary.port, replica.port})
+
+
+def test_a_node_that_is_elected_meanwhile_hands_over_again(pair) -> None:
+    _, replica = pair
+    with in_use(replica):
+        stop_until_it_redirects(replica)
+        ask(replica, "CLUSTER", "FAILOVER")
+        assert replica.process.wait(60) == 0
+    assert "Asking a replica to take over" in replica.log
+
+
+def test_a_removed_node_redirects_too(pair) -> None:
+    primary, replica = pair
+    assert run_admin("remove-node", place(primary), place(replica), "--yes", "--allow-data-loss").returncode == 0
+    with in_use(replica), replica.client() as client:
+        stop_until_it_redirects(replica)
+        assert is_moved(client("GET", "count"))
+    assert replica.process.wait(60) == 0
