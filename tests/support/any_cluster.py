@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
@@ -105,7 +106,13 @@ class AnyCluster:
         else:
             ask(taker, "CLUSTER", "MIGRATION", "IMPORT", slot, slot)
         wait_for(lambda: self.owner_of(slot) is taker, PATIENCE, "the move")
+        # A task outlasts the change of the owner by a moment, and until then the slot cannot move back.
+        wait_for(lambda: not (_is_migrating(giver) or _is_migrating(taker)), PATIENCE, "the end of the migration")
         self.settle()
+
+
+def _is_migrating(node: Server) -> bool:
+    return bool(re.search(rb"cluster_slot_migration_active_tasks:[1-9]", ask(node, "CLUSTER", "INFO")))
 
 
 def _slot_map(node: Server) -> list[tuple[int, int, int]]:
