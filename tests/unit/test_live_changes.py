@@ -85,7 +85,6 @@ def test_imported_changes_do_not_depend_on_how_the_bytes_are_split(sizes: list[i
         at += size
     assert found == expected
     assert parts.offset == whole.offset == 7 + len(data)
-    assert parts.ack_wanted
 
 
 @pytest.mark.parametrize("data", [stream("NEWER a 1"), b"*1\r\n$x\r\n", stream("SET")])

@@ -6,7 +6,7 @@ The tool is a replica of each primary of the source (``feed``), and a client of 
 of three paths:
 
 - **The snapshot** is saved to a file, then each key is restored on its owner.
-- **A change** from the stream (``changes``) is forwarded as is, if its keys are known to match the source.
+- **A change** from the stream (``changes``) is forwarded as is (``replay``), if its keys are known to match the source.
 - **A key in doubt** (``doubts``) is reread from the source (``primary``) between two stream offsets. Once the target
   has reached the second offset the value is written, unless the key changed in between.
 
@@ -14,7 +14,7 @@ A key is in doubt if it changed during the restore or since an interrupted run's
 or did not answer its change; if the command spans several target nodes; or if it may have expired on only one side. So
 no failure applies a change twice, and recovery rereads single keys instead of copying everything.
 
-The same two offsets make a comparison exact while clients write: ``shard_importer`` compares what the source had
+The same two offsets make a comparison exact while clients write: ``comparison`` compares what the source had
 between them with what the target has there. It compares all keys of both sides once, and from then on those that change
 (``rounds``). If a primary of the target restarts, fails over or changes its slots, all keys are compared again.
 
@@ -23,10 +23,10 @@ each name. Before it changes a key (``gate``), a function library or a search in
 target has there. If that is not the recorded value, the key is in doubt, and the import stops unless the source has the
 same. Between a change and the next comparison the value is not known, and counts as the import's own.
 
-The same rule is applied to all keys (``examination``) before a run first writes, before each copy, before it stops at a
-key, and when an unknown server answers as the target. The keys that the source changes meanwhile are in doubt. It also
-stops the import if the source has lost imported writes (``continuity``). Until the first examination has passed, a run
-changes neither the record nor the position.
+The same rule is applied to all keys (``examiner``, ``examination``) before a run first writes, before each copy, before
+it stops at a key, and when an unknown server answers as the target. The keys that the source changes meanwhile are in
+doubt. It also stops the import if the source has lost imported writes (``continuity``). Until the first examination has
+passed, a run changes neither the record nor the position. ``shard_importer`` decides when a shard does which of these.
 
 A primary that gives slots away deletes their keys, and its stream does not say why. So before a deletion is forwarded,
 the primary is asked for the key. If it redirects because the slot has moved, the import stops.

@@ -84,7 +84,6 @@ class Cutter:
     def __init__(self, offset: int, database: int = 0) -> None:
         self.offset = offset  #: everything up to here has been parsed
         self.database = database  #: selected there
-        self.ack_wanted = False  #: the primary has requested an acknowledgement
         self._parser = RequestParser()
         self._read = offset
         self._selected = database
@@ -122,7 +121,7 @@ class Cutter:
         elif name == b"CLUSTER" and b"".join(words[1:2]).upper() == b"SYNCSLOTS":
             pass  # Redis and Valkey tell their replicas how far a migration has come
         elif name in _NO_CHANGE:
-            self.ack_wanted = self.ack_wanted or words[1:2] == [b"GETACK"]
+            pass
         elif self._transaction is not None:
             self._transaction.append((self._selected, words))
         else:
@@ -218,14 +217,20 @@ def _in_other_database(words: list[bytes]) -> list[Name]:
     return []
 
 
+def _command_of(words: list[bytes]) -> Command | None:
+    """The command or subcommand of a request, if it is known here."""
+    command = _rule(words[0]).command
+    if command is not None and command.subcommands and len(words) > 1:
+        return command.subcommands.get(words[1].lower())
+    return command
+
+
 def written_by(step: Step) -> list[Name]:
     """The keys that a request may have changed."""
     database, words = step
     if _rule(words[0]).name in _READS_THAT_WRITE:
         return names_of(step)
-    command = _rule(words[0]).command
-    if command is not None and command.subcommands and len(words) > 1:
-        command = command.subcommands.get(words[1].lower())
+    command = _command_of(words)
     written = [(database, words[at]) for at, need in keys_of(command, words) if need & WRITE] if command else []
     return written + _in_other_database(words)
 
@@ -233,9 +238,7 @@ def written_by(step: Step) -> list[Name]:
 def names_of(step: Step) -> list[Name]:
     """The keys of a request. Raises NotUnderstood for a command that is not known here."""
     database, words = step
-    command = _rule(words[0]).command
-    if command is not None and command.subcommands and len(words) > 1:
-        command = command.subcommands.get(words[1].lower())
+    command = _command_of(words)
     if command is None or len(words) < command.fewest:
         text = b" ".join(words[:2])[:64].decode("utf-8", "backslashreplace")
         raise UnsupportedChange(f"the source replicated an unknown command: {text}")

@@ -44,6 +44,11 @@ class ImportOptions:
     dry_run: bool
     as_json: bool
 
+    @property
+    def follows(self) -> bool:
+        """Whether the import goes on until it is stopped."""
+        return self.hold is None and not self.wait
+
 
 def import_live(source: Address, outside: Access, to: Address, access: Access, options: ImportOptions) -> None:
     """Copy a server or cluster into another one, and follow it. Raises Failure."""
@@ -69,7 +74,7 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
 
         def in_step(seen: ImportProgress) -> None:
             _warn_of_adopted(permit)
-            display.in_step(_moment(seen, source, to, options), follows=not options.wait and options.hold is None)
+            display.in_step(_moment(seen, source, to, options), follows=options.follows)
 
         await following.run(wait=options.wait, hold=options.hold, in_step=in_step)
         return following
@@ -112,9 +117,10 @@ def _permit(plan: ImportPlan, path: Path, *, replace: bool) -> Permit:
     position, imported = plan.position, ImportedKeys(record_path(path), takes_back=replace)
     imported.load(frozenset(position.uncompared))
     imported.has_definitions = position.records_definitions
+    caught_up = position.followed
     if not plan.continues:
         imported.release()
-    caught_up = position.followed if plan.continues else bool(imported)
+        caught_up = bool(imported)
     return Permit(imported, replace, caught_up, set(position.servers), set(position.sources))
 
 
@@ -122,27 +128,29 @@ def _conclude(following: Following, source: Address, to: Address, path: Path, op
     """Print the outcome. Raises Failure if the target is incomplete."""
     standing = following.standing
     complete = following.held if options.hold is not None else following.verified
-    if standing is None or not complete:
+    if not complete:
         raise Failure(f"interrupted: {to} does not have everything yet; the same command resumes from here")
     show(*(f"Warning: {warning}." for warning in following.warnings), err=True)
     if following.held:
         end_position(path)  # A later import starts from scratch, but the record shows what clients delete.
+        outcome, lag = "held", 0
         line = (
             f"Nothing is missing. {source} has paused writes for {options.hold:g} s, of which "
             f"{following.pause_left:.1f} are left: switch the clients to {to} now. "
             "Stop the source within that time, or it acknowledges the writes that wait there, and they are lost."
         )
     else:
+        outcome, lag = "in step", standing.lag
         line = f"{to} has everything that {source} had. The same command{_LATER * options.replace} resumes from here."
     finish(
         "import",
-        "held" if following.held else "in step",
+        outcome,
         options.as_json,
         line,
         copied=standing.copied,
         compared=standing.compared,
         differed=standing.differed,
-        lag=0 if following.held else standing.lag,
+        lag=lag,
     )
 
 
@@ -173,7 +181,7 @@ def _moment(seen: ImportProgress, source: Address, to: Address, options: ImportO
     if seen.differed:
         equal += f", {seen.differed} of them differed and were reread"
     lines = [f"In sync: {to} has everything that {source} has ({equal})."]
-    if options.hold is None and not options.wait:
+    if options.follows:
         lines += [
             "To switch without losing a write, press Ctrl-C and run the same command with --hold 60"
             f"{' and' * options.replace}{_LATER * options.replace}:",

@@ -8,11 +8,10 @@ from typing import Any, Final
 from shardkv.keyspace.slots import key_slot
 
 from ..client import Reply
-from ..exits import Failure
 from .changes import Change, Name, Step, UnsupportedChange, shown
 from .primary import Primary
 from .reading import Value, module_prefix
-from .servers import RequestBatch, Servers, error_in
+from .servers import RequestBatch, Servers, is_sound
 
 _SERIES: Final = module_prefix("TSDB-TYPE")
 _CHANGE_SAMPLES: Final = frozenset(b"TS.ADD TS.MADD TS.INCRBY TS.DECRBY TS.DEL".split())
@@ -58,9 +57,8 @@ async def refuse_losing_rules(values: Mapping[Name, Value | None], source: Prima
     if not names:
         return
     steps: list[Step] = [(database, [b"TS.INFO", key]) for database, key in names]
-    replies = await source.call(*steps)
-    if isinstance(replies, Failure) or error_in(replies):  # the source's user need not have this command
-        replies = await _infos(names, target)
+    answer = await source.call(*steps)  # The source's user need not have this command.
+    replies = answer if is_sound(answer) else await _infos(names, target)
     for name, reply in zip(names, replies, strict=True):
         facts = _facts(reply)
         if facts.get(b"rules") or facts.get(b"sourceKey"):

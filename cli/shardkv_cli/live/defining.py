@@ -91,7 +91,7 @@ def _definition(words: list[bytes]) -> Value:
 async def _change_library(target: Target, parcel: RequestBatch) -> None:
     (name,), (step,), permit = parcel.names, parcel.steps, target.permit
     value = None if step[1][1] == b"DELETE" else text_value(step[1][-1])
-    versions = (await libraries_of(target, name[1])).get(name) or [None]
+    versions = (await libraries_of(target, name[1])).get(name, [None])
     verdicts = {permit.verdict(name, value, there) for there in versions}
     if Verdict.STOP in verdicts:
         raise refusal([name])

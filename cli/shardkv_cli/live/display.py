@@ -65,6 +65,6 @@ class Display:
 
 def lag_line(seen: ImportProgress) -> str:
     """The target's current lag, as text."""
-    if seen.age is None or not seen.in_step:
+    if not seen.in_step:
         return f"behind by {show_bytes(seen.lag)}" + (f", {seen.in_doubt} key(s) to reread" if seen.in_doubt else "")
     return f"in sync: {show_bytes(seen.lag)} in flight (Ctrl-C stops)"

@@ -40,8 +40,8 @@ class Doubts:
             heappush(self._by_place, (place, name))
 
     def settle(self, name: Name) -> None:
-        """Record that a key matches the source again."""
-        del self._since[name]
+        """Record that a key matches the source."""
+        self._since.pop(name, None)
 
     def first(self, count: int) -> list[Name]:
         """A batch of keys, those longest in doubt first."""

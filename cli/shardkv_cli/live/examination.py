@@ -5,8 +5,7 @@ Each shard reads its keys on both sides, and reports them here. None of them wri
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
-from time import time
+from collections.abc import Sequence
 
 from ..exits import Failure
 from .changes import LIBRARIES, Change, Name
@@ -16,7 +15,7 @@ from .imported_keys import State
 from .older_records import presume_definitions
 from .permit import Permit, Verdict, counted, refusal, soon
 from .primary import Primary
-from .reading import Value, equal_at, text_value
+from .reading import Value, Values, equal_at, equal_ones, text_value
 from .target import Target
 
 
@@ -29,11 +28,12 @@ class Examination:
         self._conflicts: set[Name] = set()
         self._is_recognized = False  #: the target's ids or one of its values show that the import has written to it
         self._presumed: set[Name] = set()  #: the values that are the import's own only if the target is recognized
-        self._lost: set[Name] = set()  #: the imported keys whose last state only the target may have
-        self._is_set_back = False  #: a primary of the source has lost writes
+        #: The imported keys whose last state only the target may have, with the continuity of their primary.
+        self._lost: dict[Name, Continuity] = {}
         self._libraries: dict[Name, set[Value]] = {}  #: the target's
-        #: The libraries of each primary of the source, or None if it does not list them.
-        self._offered: dict[Primary, tuple[set[Name] | None, Continuity]] = {}
+        #: Which of them each primary of the source is known to lack.
+        self._lacking: dict[Primary, set[Name]] = {}
+        self._continuities: dict[Primary, Continuity] = {}
 
     async def begin(self, primary: Primary, target: Target, keyless: Sequence[Change], continuity: Continuity) -> None:
         """Look at what belongs to no shard. ``keyless``: the changes without keys that the shard holds back. Raises
@@ -50,9 +50,10 @@ class Examination:
             reply = answer[0] if isinstance(answer, list) else None
             offered = {(LIBRARIES, title): text_value(code) for title, code in libraries_in(reply, "the source")}
             self._libraries = libraries
-            self._offered[primary] = set(offered) if isinstance(reply, list) else None, continuity
+            self._lacking[primary] = libraries.keys() - offered.keys() if isinstance(reply, list) else set()
+            self._continuities[primary] = continuity
             for name, value in offered.items():
-                for there in libraries.get(name) or [None]:
+                for there in libraries.get(name, [None]):
                     self.judge({name: value}, {name: there}, continuity)
 
     async def _forget_if_emptied(self, target: Target, definitions: list[Name]) -> None:
@@ -64,11 +65,9 @@ class Examination:
             permit.caught_up = False
             permit.emptied += 1
 
-    def judge(
-        self, values: Mapping[Name, Value | None], found: Mapping[Name, Value | None], continuity: Continuity
-    ) -> Collection[Name]:
+    def judge(self, values: Values, found: Values, continuity: Continuity) -> Values:
         """A primary of the source has ``values``, and the target has what was ``found``. Returns the equal ones."""
-        equal = {name: found[name] for name, value in values.items() if equal_at(time() * 1000, value, found[name])}
+        equal = equal_ones(values, {name: found[name] for name in values})
         for name in values.keys() - equal.keys():
             self._note_difference(name, values[name], found[name], continuity)
         self._is_recognized = self._is_recognized or any(equal.values())
@@ -87,8 +86,7 @@ class Examination:
             if not (is_marked or equal_at(soon(), None, there)):
                 self._presumed.add(name)
             if permit.caught_up and self._may_lose(name, value, there, continuity):
-                self._lost.add(name)
-                self._is_set_back = self._is_set_back or continuity is Continuity.SET_BACK
+                self._lost[name] = continuity
 
     def _may_lose(self, name: Name, value: Value | None, there: Value | None, continuity: Continuity) -> bool:
         """Whether copying the source's value may undo a write that the source no longer has."""
@@ -101,12 +99,9 @@ class Examination:
         return is_back or not equal_at(soon(), None, there)
 
     def _judge_libraries_that_the_source_lacks(self) -> None:
-        lists = [names for names, _ in self._offered.values() if names is not None]
-        if lists and len(lists) == len(self._offered):
-            worst = max(continuity for _, continuity in self._offered.values())
-            for name in set(self._libraries).difference(*lists):
-                for there in self._libraries[name]:
-                    self._note_difference(name, None, there, worst)
+        for name in set(self._libraries).intersection(*self._lacking.values()):
+            for there in self._libraries[name]:
+                self._note_difference(name, None, there, max(self._continuities.values()))
         self._libraries = {}
 
     def conclude(self) -> None:
@@ -117,7 +112,7 @@ class Examination:
         if self._lost:
             cause = (
                 "has lost writes that were imported, in a restart or a failover"
-                if self._is_set_back
+                if Continuity.SET_BACK in self._lost.values()
                 else "has restarted or is another server, and lacks keys that were imported"
             )
             raise Failure(

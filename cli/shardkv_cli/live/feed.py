@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from tempfile import TemporaryFile, gettempdir
 from typing import IO, Final
@@ -31,6 +32,7 @@ from ..access import Access
 from ..address import Address
 from ..client import open_stream, why
 from ..exits import Failure
+from .patience import Patience
 from .source import SlotsMoved
 
 RECEIVE: Final = 1 << 17
@@ -51,6 +53,14 @@ class Snapshot:
     file: IO[bytes]
     history: str
     offset: int
+
+
+@contextmanager
+def _storing() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise Failure(f"the snapshot cannot be stored in {gettempdir()}: {error.strerror}") from None
 
 
 class Feed:
@@ -117,7 +127,7 @@ class Feed:
     async def run(self) -> None:
         """Run until cancelled. Raises Failure if the primary refuses replication or stays unreachable."""
         todo: deque[Effect] = deque()
-        down_since: float | None = trio.current_time()
+        patience = Patience(PATIENCE)
         try:
             while True:
                 while todo:
@@ -125,10 +135,8 @@ class Feed:
                 data = await self._receive()
                 now = trio.current_time()
                 if self.online or self._file is not None:  # a snapshot transfer may take hours
-                    down_since = None
-                elif down_since is None:
-                    down_since = now
-                elif now - down_since > PATIENCE and self._stream is None:
+                    patience.renew()
+                elif not patience.bears_failure() and self._stream is None:
                     raise Failure(f"{self.address} is unreachable: {self._reason}")
                 if data is None:
                     offer = (self.history, self.received) if self.history else None
@@ -141,8 +149,7 @@ class Feed:
         finally:
             with trio.CancelScope(shield=True):
                 await self._disconnect()
-            if self.snapshot is not None:
-                self.snapshot.file.close()
+            self._drop_snapshot()
 
     async def _receive(self) -> bytes | None:
         """The next bytes; empty at EOF; None at the link's deadline."""
@@ -184,8 +191,6 @@ class Feed:
                 self.online = True
             case Note("warning", text):
                 self._handle_failure(text)
-            case _:
-                pass
 
     def _handle_failure(self, reason: str) -> None:
         """Handle a failed link. Raises Failure if retrying is pointless."""
@@ -240,10 +245,12 @@ class Feed:
 
     def _write(self, data: bytes) -> None:
         assert self._file is not None
-        try:
+        with _storing():
             self._file.write(data)
-        except OSError as error:
-            raise Failure(f"the snapshot cannot be stored in {gettempdir()}: {error.strerror}") from None
+
+    def _drop_snapshot(self) -> None:
+        if snapshot := self.take_snapshot():
+            snapshot.file.close()
 
     def _drop_file(self) -> None:
         if self._file is not None:
@@ -257,12 +264,9 @@ class Feed:
         """Finish the snapshot. The stream can start at once, since it is buffered here."""
         file, self._file = self._file, None
         assert file is not None
-        try:
+        with _storing():
             file.flush()
-        except OSError as error:
-            raise Failure(f"the snapshot cannot be stored in {gettempdir()}: {error.strerror}") from None
-        if self.snapshot is not None:
-            self.snapshot.file.close()
+        self._drop_snapshot()
         self.take()  # discard data of the previous stream
         self.history, self.received = self._sync.replication_id, self._sync.offset
         self.snapshot = Snapshot(file, self.history, self.received)

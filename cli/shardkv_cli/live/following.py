@@ -43,7 +43,7 @@ POLL_SECONDS: Final = 0.01
 @dataclass(frozen=True, slots=True)
 class ImportProgress:
     """An import's progress over all shards. ``lag``: stream bytes that the target lacks. ``age``: seconds since the
-    source wrote the oldest of them, or None if unknown."""
+    source wrote the oldest of them, or infinity if unknown."""
 
     received: int
     size: int | None
@@ -52,14 +52,14 @@ class ImportProgress:
     differed: int
     in_doubt: int
     lag: int
-    age: float | None
+    age: float
     copying: bool
     whole: bool
 
     @property
     def in_step(self) -> bool:
         """Whether the target has all that the source had a moment ago."""
-        return self.whole and self.age is not None and self.age < IN_STEP_SECONDS
+        return self.whole and self.age < IN_STEP_SECONDS
 
 
 class LagMeter:
@@ -70,11 +70,11 @@ class LagMeter:
         self.carrier = carrier
         self.lag = 0
         self._seen: deque[tuple[float, int]] = deque()  #: (time, the primary's offset), not yet reached
-        self._met = -1.0  #: when it was last at an offset that the target has reached
+        self._met = -inf  #: when it was last at an offset that the target has reached
 
-    def age(self, now: float) -> float | None:
+    def age(self, now: float) -> float:
         """Seconds since the target was last in sync with the source."""
-        return None if self._met < 0 else now - self._met
+        return now - self._met
 
     def note(self, offset: int, now: float) -> None:
         """The primary is at this offset."""
@@ -102,7 +102,7 @@ class Following:
         self.position = position
         self._path = path
         self._show = show
-        self.standing: ImportProgress | None = None
+        self.standing = self._sum()
         self.held = False  #: the source's writes are paused, and the target has all of them
         self.pause_left = 0.0  #: in seconds
         self.verified = False  #: the run has ended with a comparison that found nothing
@@ -159,9 +159,7 @@ class Following:
     async def _wind_down(self) -> None:
         """Let the changes in flight finish. Otherwise the next run would take any value of their keys for its own."""
         with trio.move_on_after(WIND_DOWN_SECONDS):
-            while True:
-                if not [gauge for gauge in self._gauges if not gauge.carrier.wind_down()]:
-                    return
+            while [each for each in self._gauges if not each.carrier.wind_down()]:  # noqa: ASYNC110  # no event
                 await trio.sleep(POLL_SECONDS)
 
     def _note_caught_up(self) -> None:
@@ -191,13 +189,12 @@ class Following:
         parts = []
         for gauge in self._gauges:
             place, carrier = gauge.carrier.place, gauge.carrier
-            if place is not None and carrier.feed.history:
+            if place is not None:
                 self._permit.sources.add(carrier.feed.history)
                 parts.append(Part(gauge.shard.slots, carrier.feed.history, *place))
         permit = self._permit
-        reached = [gauge.carrier.reached for gauge in self._gauges if gauge.carrier.reached]
-        if len(reached) < len(self._gauges):  # The other shards are about to end their examination.
-            reached[:0] = self.position.reached
+        # A shard whose examination is open still reports an earlier offset for the others. The highest one counts.
+        reached = sorted(each for gauge in self._gauges for each in gauge.carrier.examiner.reached)
         self.position = replace(
             self.position,
             followed=permit.caught_up,
@@ -239,19 +236,18 @@ class Following:
     def _sum(self) -> ImportProgress:
         carriers = [gauge.carrier for gauge in self._gauges]
         now = trio.current_time()
-        ages = [gauge.age(now) for gauge in self._gauges]
         sizes = [carrier.feed.size for carrier in carriers]
         return ImportProgress(
             received=sum(carrier.feed.read for carrier in carriers),
             size=None if None in sizes else sum(size or 0 for size in sizes),
             copied=sum(carrier.copied for carrier in carriers),
-            compared=sum(carrier.compared for carrier in carriers),
-            differed=sum(carrier.differed for carrier in carriers),
-            in_doubt=sum(carrier.in_doubt for carrier in carriers),
+            compared=sum(carrier.comparison.compared for carrier in carriers),
+            differed=sum(carrier.comparison.differed for carrier in carriers),
+            in_doubt=sum(len(carrier.replay.doubts) for carrier in carriers),
             lag=sum(gauge.lag for gauge in self._gauges),
-            age=None if None in ages else max(age or 0.0 for age in ages),
-            copying=any(carrier.copying for carrier in carriers),
-            whole=all(carrier.whole for carrier in carriers),
+            age=max(gauge.age(now) for gauge in self._gauges),
+            copying=any(carrier.replay.copying for carrier in carriers),
+            whole=all(carrier.comparison.is_whole for carrier in carriers),
         )
 
     # ---- the last comparison, and the cutover
@@ -260,7 +256,7 @@ class Following:
         """Wait until all writes so far have been compared, and return the seconds that it took. Raises Failure."""
         began, carriers = trio.current_time(), [gauge.carrier for gauge in self._gauges]
         while [carrier for carrier in carriers if not carrier.has_compared(began)]:
-            if paused and not all(carrier.whole for carrier in carriers):
+            if paused and not all(carrier.comparison.is_whole for carrier in carriers):
                 raise Failure(
                     "the target has restarted, failed over or moved slots, or another client has written to it, so all "
                     "keys must be compared again"
@@ -274,7 +270,7 @@ class Following:
         sources, target = [gauge.shard.address for gauge in self._gauges], self._gauges[0].carrier.target
         self.warnings += await match_functions(sources, self._access, target.places, target.access, self._permit)
         self.warnings += sorted(self._permit.warnings)
-        if kept := sum(gauge.carrier.kept for gauge in self._gauges):
+        if kept := sum(gauge.carrier.comparison.scan.kept for gauge in self._gauges):
             self.warnings.append(f"the target keeps {kept} key(s) that the source lacks and the import has not written")
         self.standing, self.verified = self._sum(), True
 

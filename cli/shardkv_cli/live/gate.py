@@ -14,7 +14,7 @@ from .changes import Name
 from .imported_keys import State
 from .permit import Permit
 from .reading import steps_for, values_in
-from .servers import Answer, RequestBatch, Servers, error_in
+from .servers import Answer, RequestBatch, Servers, is_sound
 
 #: The answer to a batch that was not sent, because it would have changed what somebody else has written.
 OWN_DATA: Final[Answer] = [ReplyError("ERR somebody else has written this key on the target")]
@@ -53,7 +53,7 @@ class Gate:
         answers = await self._servers.send([RequestBatch(key_slot(name[1]), steps_for([name])) for name in names])
         refused: dict[Name, Answer] = {}
         for name, answer in zip(names, answers, strict=True):
-            if isinstance(answer, Failure) or error_in(answer):
+            if not is_sound(answer):
                 refused[name] = answer
             elif not self._permit.is_untouched(name, values_in(answer, [name])[name]):
                 refused[name] = OWN_DATA

@@ -14,7 +14,7 @@ from .defining import AN_INDEX
 from .definitions import batches_of, deletes_unnamed_keys, flushes_functions
 from .imported_keys import ImportedKeys, State
 from .permit import Permit
-from .reading import Value
+from .reading import Values
 
 
 def presume_changed(imported: ImportedKeys, names: Iterable[Name]) -> None:
@@ -23,7 +23,7 @@ def presume_changed(imported: ImportedKeys, names: Iterable[Name]) -> None:
         imported.claim([name for name in names if not imported.has_names or imported.state(name) is State.NAMED])
 
 
-def presume_keys(permit: Permit, values: dict[Name, Value | None], keyless: Sequence[Change]) -> None:
+def presume_keys(permit: Permit, values: Values, keyless: Sequence[Change]) -> None:
     """The source has these values, and its stream has had these changes without keys."""
     if permit.imported.has_values:
         return

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final, NoReturn
 
 import trio
@@ -15,6 +15,7 @@ from ..cluster.view import parse_nodes
 from ..exits import Failure
 from .changes import Name, Step
 from .feed import PATIENCE, PAUSE, Feed
+from .patience import Patience
 from .reading import GONE, Value, place_in, steps_for, values_in
 from .servers import (
     SCAN_COUNT,
@@ -22,6 +23,7 @@ from .servers import (
     RequestBatch,
     Servers,
     error_in,
+    is_sound,
     is_temporary,
     keys_by_database,
     page_in,
@@ -38,16 +40,19 @@ class SourceChanged(Exception):
 
 
 class Primary:
-    """The primary that a feed follows. ``clustered``: its keys have slots, and those of several can't be read
-    together. ``scope``: its slots. The methods raise SourceChanged, and Failure if a retry is of no use."""
+    """The primary that a feed follows. ``scope``: its slots, None for a standalone server. The methods raise
+    SourceChanged, and Failure if a retry is of no use."""
 
-    def __init__(self, feed: Feed, access: Access, *, clustered: bool, scope: frozenset[int] | None = None) -> None:
+    def __init__(self, feed: Feed, access: Access, scope: frozenset[int] | None) -> None:
+        self.scope = scope
         self._feed = feed
         self._access = access
-        self._clustered = clustered
         self._server: Servers | None = None
-        self._scope = scope
-        self._trouble_since: float | None = None
+        self._patience = Patience(PATIENCE)
+
+    def owns(self, name: Name) -> bool:
+        """A primary also has keys of other slots while it imports them, or until it has deleted them."""
+        return self.scope is None or key_slot(name[1]) in self.scope
 
     async def ask(self, *steps: Step) -> list[Reply]:
         """Its replies."""
@@ -99,9 +104,13 @@ class Primary:
     async def read(self, names: Sequence[Name]) -> dict[Name, tuple[Value | None, int]]:
         """The values of keys, each with an offset. A value is valid unless its key has changed between that offset and
         the highest one. The first key has the highest, so that a caller makes progress however often keys change."""
+        if not names:
+            return {}
         slot = key_slot(names[0][1])
-        early = [name for name in names if self._clustered and key_slot(name[1]) != slot]
-        last = [name for name in names if not self._clustered or key_slot(name[1]) == slot]
+        early: list[Name] = []  # A transaction cannot read the keys of several slots.
+        last: list[Name] = []
+        for name in names:
+            (last if self.scope is None or key_slot(name[1]) == slot else early).append(name)
         groups = [early, last] if early else [last]
         parcels = [RequestBatch(None, [_INFO, *steps_for(group)], together=group is last) for group in groups]
         found: dict[Name, tuple[Value | None, int]] = {}
@@ -112,11 +121,18 @@ class Primary:
             found.update((name, (value, offset)) for name, value in values_in(replies, group).items())
         return found
 
+    async def refuse_moved(self, deleted: Iterable[Name]) -> None:
+        """Raises SlotsMoved if it has deleted one of these keys because another shard has it now. It then redirects, or
+        finds the key there if it has ``cluster-proxy``."""
+        names = [] if self.scope is None else list(filter(self.owns, deleted))
+        if names and await self.lacking(names) != names:
+            await self.confirm_slots()
+
     async def confirm_slots(self) -> None:
         """Make sure that it still has exactly its slots, or follow its successor. Raises SlotsMoved."""
-        if self._scope is not None:
+        if self.scope is not None:
             (nodes,) = await self.ask(_NODES)
-            owner = owner_in(parse_nodes(text_of(nodes)), self._scope)
+            owner = owner_in(parse_nodes(text_of(nodes)), self.scope)
             if owner is None or not owner.myself:
                 if self._feed.online:
                     await self._feed.reconnect()
@@ -144,24 +160,22 @@ class Primary:
 
     async def _sound(self, answer: Answer) -> list[Reply]:
         """The primary's reply. Raises SourceChanged for a temporary error and Failure for a permanent one."""
+        if is_sound(answer):
+            return answer
         error = error_in(answer)
         if error.startswith(("MOVED", "ASK")):
             await self.confirm_slots()
-        if isinstance(answer, Failure) or is_temporary(answer):
+        if is_temporary(answer):
             await self._retry(error)
-        if error:
-            raise Failure(f"{self._feed.address} answered: {error}")
-        return answer
+        raise Failure(f"{self._feed.address} answered: {error}")
 
     def note_progress(self) -> None:
         """The operation that had to be restarted has succeeded."""
-        self._trouble_since = None
+        self._patience.renew()
 
     async def _retry(self, reason: str) -> NoReturn:
         """Wait briefly and raise SourceChanged. Raises Failure if the trouble has lasted too long."""
-        now = trio.current_time()
-        self._trouble_since = self._trouble_since or now
-        if now - self._trouble_since > PATIENCE:
+        if not self._patience.bears_failure():
             raise Failure(f"the source cannot be read at {self._feed.address}: {reason}")
         await trio.sleep(PAUSE)
         raise SourceChanged

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import cache
-from typing import Any, Final, NamedTuple
+from time import time as unix_time
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from shardkv.commands.server.digest import digest_value
 from shardkv.config import Config
@@ -43,6 +44,10 @@ class Value(NamedTuple):
 
     payload: bytes
     expires_at: int
+
+
+#: Keys, each with its value or with None if it is missing.
+Values: TypeAlias = Mapping[Name, Value | None]
 
 
 def text_value(text: bytes) -> Value:
@@ -87,6 +92,11 @@ def equal_at(time: float, one: Value | None, other: Value | None) -> bool:
     if one and other and one.expires_at == other.expires_at and one.payload[:-FOOTER] == other.payload[:-FOOTER]:
         return True
     return _content_at(time, one) == _content_at(time, other)
+
+
+def equal_ones(values: Values, found: Values) -> Values:
+    """Those of the keys that were ``found`` on the target that have the source's ``values`` now."""
+    return {name: there for name, there in found.items() if equal_at(unix_time() * 1000, values[name], there)}
 
 
 def _content_at(time: float, value: Value | None) -> object:

@@ -7,10 +7,9 @@ from typing import Final
 from shardkv.keyspace.slots import key_slot
 from shardkv.values.streams.producers import content_id
 
-from ..exits import Failure
 from .changes import Change, Name, Step
 from .reading import Value
-from .servers import Answer, RequestBatch, error_in
+from .servers import Answer, RequestBatch, is_sound
 
 #: Commands that can extend a TTL. The key may have expired on the target before they arrive.
 _PROLONG: Final = frozenset((b"EXPIRE", b"PEXPIRE", b"EXPIREAT", b"PEXPIREAT", b"PERSIST"))
@@ -58,7 +57,7 @@ def _for_clients(words: list[bytes]) -> list[list[bytes]]:
 
 def agrees(parcel: RequestBatch, answer: Answer) -> bool:
     """Whether the target executed the requests and had their keys."""
-    if isinstance(answer, Failure) or error_in(answer):
+    if not is_sound(answer):
         return False
     for (_, words), reply in zip(parcel.steps, answer, strict=True):
         if words[0] == b"PTTL" and isinstance(reply, int) and reply < 0:

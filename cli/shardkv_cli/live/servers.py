@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass, field
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, TypeGuard
 
 import trio
 
@@ -66,6 +66,18 @@ def error_in(answer: Answer) -> str:
             if isinstance(one, ReplyError):
                 return one.text
     return ""
+
+
+def is_sound(answer: Answer) -> TypeGuard[list[Reply]]:
+    """Whether a result has replies, and no error among them."""
+    return not error_in(answer)
+
+
+def _replies_in(answer: Answer, command: str, place: object) -> list[Reply]:
+    """Raises Failure for an error."""
+    if is_sound(answer):
+        return answer
+    raise Failure(f"{place} answered {command} with: {error_in(answer)}")
 
 
 def _of_transaction(replies: list[Reply], places: list[int]) -> Answer:
@@ -217,10 +229,7 @@ class Servers:
     async def databases_at(self, place: Address) -> list[int]:
         """The databases in which a primary has keys. Raises Failure."""
         answer = await self.send_to(place, [(0, [b"INFO", b"keyspace"])])
-        if error := error_in(answer):
-            raise Failure(f"{place} answered INFO with: {error}")
-        assert isinstance(answer, list)
-        return sorted(keys_by_database(text_of(answer[0])))
+        return sorted(keys_by_database(text_of(_replies_in(answer, "INFO", place)[0])))
 
     async def scan(self, place: Address, cursor: bytes, database: int) -> tuple[bytes, list[Name]]:
         """A page of the keys that one primary has. Raises Failure."""
@@ -247,10 +256,7 @@ def ids_of(info: str, nodes: str = "") -> set[str]:
 
 def page_in(answer: Answer, database: int, place: object) -> tuple[bytes, list[Name]]:
     """The cursor and the keys that SCAN has answered. Raises Failure."""
-    if error := error_in(answer):
-        raise Failure(f"{place} answered SCAN with: {error}")
-    assert isinstance(answer, list)
-    cursor, keys = answer[0]  # type: ignore[misc]  # as SCAN answers
+    cursor, keys = _replies_in(answer, "SCAN", place)[0]  # type: ignore[misc]  # as SCAN answers
     return cursor, [(database, key) for key in keys]  # type: ignore[misc, return-value, union-attr]  # names
 
 

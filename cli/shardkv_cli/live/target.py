@@ -16,10 +16,11 @@ from ..server_texts import Error, says
 from .changes import Name, Step
 from .feed import PATIENCE, PAUSE
 from .gate import OWN_DATA, Gate
+from .patience import Patience
 from .permit import Permit
 from .reading import Value, repacked, steps_for, values_in
 from .sending import writing
-from .servers import Answer, RequestBatch, Servers, error_in, ids_of, is_temporary, text_of
+from .servers import Answer, RequestBatch, Servers, error_in, ids_of, is_sound, is_temporary, text_of
 
 
 def _about_key(step: Step) -> str:
@@ -35,7 +36,7 @@ def _values(names: Sequence[Name], answers: Sequence[Answer]) -> dict[Name, Valu
     return {
         name: values_in(answer[-2:], [name])[name]
         for name, answer in zip(names, answers, strict=True)
-        if isinstance(answer, list) and not error_in(answer)
+        if is_sound(answer)
     }
 
 
@@ -50,9 +51,9 @@ class Target:
         self.ids: set[str] = set()  #: as of the last ``trust`` or ``confirm``; see ``ids_of``
         self.runs: set[str] = set()  #: the run ids among them
         self._lost_connections = 0  #: as of the last ``trust``
-        self._trouble_since: float | None = None  #: when the first write failed since one has succeeded
-        self._unread_since: float | None = None  #: the same for reads
-        self._unscanned_since: float | None = None  #: when the first scan failed since one was complete
+        self._writing = Patience(PATIENCE)
+        self._reading = Patience(PATIENCE)
+        self._scanning = Patience(PATIENCE)  #: renewed only once a scan is complete
         self._state: list[object] = []
         self._evicted: dict[str, int] = {}  #: by the run id of a primary
 
@@ -80,18 +81,18 @@ class Target:
 
     async def back_off(self, parcels: Sequence[RequestBatch], answers: Sequence[Answer]) -> None:
         """Wait briefly after an error. Raises Failure if it is permanent or has lasted too long."""
+        await self._back_off(parcels, answers, self._writing)
+
+    async def _back_off(self, parcels: Sequence[RequestBatch], answers: Sequence[Answer], patience: Patience) -> None:
         for parcel, answer in zip(parcels, answers, strict=True):
             if error_in(answer):
-                await self._tolerate(answer, parcel.steps[0])
+                await self._tolerate(answer, parcel.steps[0], patience)
                 return
         if parcels:
-            self._trouble_since = None
+            patience.renew()
 
-    async def _tolerate(self, answer: Answer, step: Step, since: float | None = None) -> None:
-        now = trio.current_time()
-        if since is None:
-            since = self._trouble_since = self._trouble_since or now
-        if not is_temporary(answer) or now - since > PATIENCE:
+    async def _tolerate(self, answer: Answer, step: Step, patience: Patience) -> None:
+        if not (is_temporary(answer) and patience.bears_failure()):
             raise Failure(f"the target answered {step[1][0].decode()} with: {error_in(answer)}{_about_key(step)}")
         self.distrusted = True
         await trio.sleep(PAUSE)
@@ -100,23 +101,19 @@ class Target:
     async def everywhere(self, step: Step, *, must_know: bool = False) -> list[Reply]:
         """Send a request that can be repeated to every primary until that succeeds, and return the replies. Unless they
         ``must_know`` the command, a primary may lack it. Raises Failure."""
-        since, harmless = trio.current_time(), Error.ALREADY_APPLIED if must_know else Error.UNKNOWN_COMMAND
+        patience, harmless = Patience(PATIENCE), Error.ALREADY_APPLIED if must_know else Error.UNKNOWN_COMMAND
         while True:
             answers = await self.servers.everywhere([step])
             wrong = next((each for each in answers if error_in(each) and not says(error_in(each), harmless)), None)
             if wrong is None:
                 return [answer[0] for answer in answers if isinstance(answer, list)]
-            await self._tolerate(wrong, step, since)
+            await self._tolerate(wrong, step, patience)
 
     async def read(self, names: Sequence[Name]) -> dict[Name, Value | None]:
         """The values of keys, without those that cannot be read just now. Raises Failure."""
         parcels = [RequestBatch(key_slot(name[1]), steps_for([name])) for name in names]
         answers = await self.servers.send(parcels)
-        if failed := next((pair for pair in zip(answers, parcels, strict=True) if error_in(pair[0])), None):
-            self._unread_since = self._unread_since or trio.current_time()
-            await self._tolerate(failed[0], failed[1].steps[0], self._unread_since)
-        elif names:
-            self._unread_since = None
+        await self._back_off(parcels, answers, self._reading)
         return _values(names, answers)
 
     async def write(self, values: Mapping[Name, Value | None]) -> dict[Name, Value | None]:
@@ -151,19 +148,20 @@ class Target:
         if await self._read_state() != self._state:
             self.distrusted = True
         if not self.distrusted:
-            self._trouble_since = self._unread_since = self._unscanned_since = None
+            for patience in (self._writing, self._reading, self._scanning):
+                patience.renew()
         return not self.distrusted
 
     async def _read_state(self) -> list[object]:
         steps: list[Step] = [(0, [b"INFO", b"server", b"replication", b"stats"])]
         steps += [(0, [b"CLUSTER", b"NODES"])] * self.servers.clustered
-        since = trio.current_time()
+        patience = Patience(PATIENCE)
         while True:
             answers = await self.servers.everywhere(steps)
             wrong = next(filter(error_in, answers), None)
             if wrong is None and (state := self._state_in(answers)):
                 return state
-            await self._tolerate(wrong or Failure("not all of its keys have a primary"), steps[0], since)
+            await self._tolerate(wrong or Failure("not all of its keys have a primary"), steps[0], patience)
 
     def _state_in(self, answers: Sequence[Answer]) -> list[object] | None:
         """None if the slot map is outdated. Raises Failure if a primary has evicted keys."""
@@ -214,8 +212,7 @@ class Target:
             return b"0", []
 
     async def _tolerate_in_scan(self, failure: Failure) -> None:
-        self._unscanned_since = self._unscanned_since or trio.current_time()
-        await self._tolerate(failure, (0, [b"SCAN"]), self._unscanned_since)
+        await self._tolerate(failure, (0, [b"SCAN"]), self._scanning)
 
     async def has_any(self, is_wanted: Callable[[Name], bool]) -> bool:
         """Whether it has such a key. The answer counts only if the target is not distrusted afterwards."""

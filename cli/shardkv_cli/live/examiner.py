@@ -1,0 +1,104 @@
+"""Reads the keys of one shard on both sides, and reports them to the ``examination``. It writes nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from .changes import Name
+from .comparison import Comparison
+from .continuity import Continuity, Reached, continuity_of
+from .examination import Examination
+from .older_records import presume_keys
+from .reading import Value, Values
+from .replay import Replay
+from .servers import ids_of
+
+
+class Examiner:
+    """``earlier``: what the last run had reached, in any shard. Before a copy it does not wait for the stream.
+    Otherwise its work counts as the comparison of all keys."""
+
+    def __init__(
+        self, examination: Examination, replay: Replay, comparison: Comparison, earlier: Sequence[Reached]
+    ) -> None:
+        self.examination = examination
+        self._replay = replay
+        self._comparison = comparison
+        self._primary, self._target, self._permit = replay.primary, replay.target, replay.target.permit
+        self._earlier = earlier  #: what was reached before the examination that is open
+        self._is_open = True  #: the stream may be of a source that the import will refuse
+        self._has_begun = False
+        self._continuity = Continuity.INTACT
+        self._source_ids: set[str] = set()
+        examination.awaited.add(self)
+
+    @property
+    def is_awaited(self) -> bool:
+        """Whether this shard has yet to do its part."""
+        return self in self.examination.awaited
+
+    @property
+    def reached(self) -> Sequence[Reached]:
+        """The last writes that the target may have."""
+        return self._earlier if self._is_open else [self._replay.parsed]
+
+    def open(self) -> None:
+        """Ask for an examination."""
+        self._earlier, self._is_open, self._has_begun = self.reached, True, False
+        self.examination.awaited.add(self)
+        self._comparison.start_over()
+
+    def close(self) -> None:
+        """Call this once no shard is awaited. Raises Failure unless the import may write."""
+        self.examination.conclude()
+        self._is_open = False
+        self._permit.servers |= self._target.ids
+        self._permit.sources |= self._source_ids
+        self._permit.imported.complete()
+
+    async def step(self) -> None:
+        """Do some of this shard's part. After SourceChanged it can be called again. Raises Failure."""
+        comparison, rounds = self._comparison, self._replay.rounds
+        if not self._has_begun or comparison.is_outdated:
+            await self._begin()
+        elif names := rounds.first(comparison.at_once, skipped=()):
+            await self._examine(names)
+        elif not comparison.scan.is_done:
+            await comparison.scan.step(rounds)
+        elif await self._target.confirm():
+            self.examination.awaited.remove(self)
+
+    async def _begin(self) -> None:
+        replay, self._has_begun = self._replay, False
+        await self._comparison.look_at_target()
+        info = await self._primary.identity()
+        self._source_ids, self._continuity = ids_of(info), continuity_of(info, self.reached, self._permit.sources)
+        if not replay.copying:  # An earlier run may have applied any change up to now.
+            await replay.hold_back_until(replay.feed.history, await self._primary.offset())
+        await self.examination.begin(self._primary, self._target, replay.waiting, self._continuity)
+        # No key can stop a copy with --replace, or one into an empty target.
+        if replay.copying and (self._permit.replace or not await self._target.has_any(lambda _: True)):
+            self._comparison.scan.skip()
+        self._has_begun = True
+
+    async def _examine(self, names: list[Name]) -> None:
+        """The target does not change meanwhile, so a key may differ only because the stream is held back."""
+        replay = self._replay
+        history, found = replay.feed.history, await self._target.read(names)
+        if replay.copying:
+            wanted = [name for name, there in found.items() if self._permit.may_conflict(name, there)]
+            self._judge(await self._primary.read(wanted), found)
+        else:
+            read = await self._primary.read(list(found))
+            await replay.hold_back_until(history, max((offset for _, offset in read.values()), default=0))
+            values, equal = self._judge(read, found)
+            self._comparison.count(values, {name: found[name] for name in found if name not in replay.doubts}, equal)
+        for name in found:
+            replay.rounds.left.pop(name, None)
+
+    def _judge(self, read: Mapping[Name, tuple[Value | None, int]], found: Values) -> tuple[Values, Values]:
+        """Returns the source's values, and the equal ones."""
+        values = {name: value for name, (value, _) in read.items()}
+        self._comparison.adjust_batch(values)
+        presume_keys(self._permit, values, self._replay.waiting)
+        return values, self.examination.judge(values, found, self._continuity)

@@ -1,0 +1,196 @@
+"""Applies one primary's stream to the target, and keeps track of the keys for which it cannot."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Sequence
+from math import inf
+
+from shardkv.keyspace.slots import key_slot
+
+from ..exits import Failure
+from .changes import Change, Cutter, Name, Place, Treatment, UnsupportedChange, deleted_by, written_by
+from .compaction_rules import Compactions
+from .continuity import Reached
+from .defining import define
+from .definitions import deletes_unnamed_keys
+from .doubts import Doubts
+from .feed import PAUSE, Feed, Snapshot
+from .older_records import presume_changed
+from .primary import Primary, SourceChanged
+from .reading import Value
+from .rounds import Rounds
+from .sending import agrees, batch_of
+from .servers import PORTION, is_temporary
+from .target import Target
+from .vector_updates import VectorUpdates
+
+
+class Replay:
+    """``place``: where an earlier run stopped. ``earlier``: what that run had reached, in any shard. The methods raise
+    SourceChanged if a new stream has started, and Failure and UnsupportedChange."""
+
+    def __init__(
+        self, feed: Feed, primary: Primary, target: Target, place: Place | None, earlier: Sequence[Reached]
+    ) -> None:
+        self.feed = feed
+        self.primary = primary
+        self.target = target
+        self.copying = place is None  #: the snapshot that the stream continues is not restored yet
+        #: The end of the last change that was parsed. Pings do not count, since losing them does no harm.
+        self.parsed: Reached = feed.history, min(feed.received, dict(earlier).get(feed.history, feed.received))
+        self.waiting: deque[Change] = deque()  #: parsed but not applied
+        self.under_way: list[Change] = []  #: sent to the target but not confirmed
+        self.doubts = Doubts()
+        self.rounds = Rounds()
+        self.vectors = VectorUpdates()
+        self._cutter = Cutter(*place or (0, 0))
+        self._compactions = Compactions()
+        self._watched: dict[Name, int] = {}  #: keys that are being read, with the end of their latest change
+
+    @property
+    def place(self) -> Place:
+        """The position up to which the target has all changes."""
+        begins = [changes[0].begin for changes in (self.under_way, self.waiting) if changes]
+        return min([self.doubts.since or self._now, *begins])
+
+    @property
+    def _now(self) -> Place:
+        return self._cutter.offset, self._cutter.database
+
+    def restart(self, snapshot: Snapshot, database: int) -> None:
+        """Forget the stream so far. It continues after this snapshot, in this database."""
+        self.doubts.clear()
+        self.waiting.clear()
+        self.under_way = []
+        self._cutter = Cutter(snapshot.offset, database)
+        self.parsed = snapshot.history, snapshot.offset
+
+    def doubt(self, name: Name) -> None:
+        """Mark a key for rereading."""
+        self.doubts.add(name, self._now)
+
+    # ---- without writing
+
+    def hold_back(self) -> None:
+        """Parse the stream without applying it: the keys that it changes are in doubt. Changes without keys wait."""
+        self._pull()
+        for _ in range(len(self.waiting)):
+            change = self.waiting.popleft()
+            if change.treatment in (Treatment.AS_IT_IS, Treatment.READ_ANEW):
+                self._doubt_keys_of(change)
+            else:
+                self.waiting.append(change)
+
+    async def hold_back_until(self, history: str, offset: int) -> None:
+        """The same, once the stream has arrived up to an offset."""
+        await self._receive(history, offset)
+        self.hold_back()
+
+    def _pull(self) -> None:
+        """Parse the received stream."""
+        if self.feed.snapshot is not None:
+            raise SourceChanged
+        changes = self._cutter.feed(self.feed.take())
+        self.waiting += changes
+        self.parsed = self.feed.history, changes[-1].end if changes else self.parsed[1]
+
+    async def _receive(self, history: str, offset: int) -> None:
+        """Parse the stream up to an offset. Raises SourceChanged also if a failover makes that meaningless."""
+        while True:
+            self._pull()
+            if self.feed.history != history:
+                raise SourceChanged
+            if self._cutter.offset >= offset:
+                return
+            await self.feed.more(PAUSE)
+
+    def _doubt_keys_of(self, change: Change) -> None:
+        for step in change.steps:
+            for name in filter(self.primary.owns, written_by(step)):
+                self.doubts.add(name, change.begin)
+                self.rounds.changed.add(name)
+                presume_changed(self.target.permit.imported, [name])
+
+    # ---- writing
+
+    async def advance(self) -> None:
+        """Apply all changes that have arrived."""
+        self._pull()
+        await self._apply(inf)
+
+    async def reach(self, history: str, offset: int) -> None:
+        """Advance the target to an offset of the source."""
+        await self._receive(history, offset)
+        await self._apply(offset)
+
+    async def read(self, names: list[Name]) -> dict[Name, Value | None]:
+        """Read keys from the source and advance the target to the same offset. Keys that changed meanwhile are
+        omitted."""
+        history = self.feed.history
+        read = await self.primary.read(names)
+        self._watched = dict.fromkeys(names, 0)
+        await self.reach(history, max(offset for _, offset in read.values()))
+        changed, self._watched = self._watched, {}
+        return {name: value for name, (value, offset) in read.items() if changed[name] <= offset}
+
+    async def _apply(self, until: float) -> None:
+        sent = self.under_way = []
+        changes = self.waiting
+        await self.primary.refuse_moved(name for change in changes for name in deleted_by(change))
+        while changes and changes[0].end <= until:
+            change = changes.popleft()
+            self.vectors.note_change(change)
+            for name in change.names:
+                if name in self._watched:
+                    self._watched[name] = change.end
+            if change.treatment is Treatment.AS_IT_IS and self._is_known(change):
+                sent.append(change)
+                self.rounds.changed.update(change.names)
+                if len(sent) >= PORTION:
+                    await self._send(sent)
+            elif change.treatment in (Treatment.AS_IT_IS, Treatment.READ_ANEW):
+                self._doubt_keys_of(change)
+            else:
+                await self._send(sent)
+                sent.append(change)
+                await self._apply_keyless(change)
+                sent.clear()
+        await self._send(sent)
+
+    def _is_known(self, change: Change) -> bool:
+        """Whether a change's keys are up to date on the target, and all on one node."""
+        for name in change.names:
+            if name in self.doubts or not self.primary.owns(name):
+                return False
+        if not self.target.servers.clustered or len(change.names) == 1:
+            return True
+        return len({key_slot(key) for _, key in change.names}) == 1
+
+    async def _send(self, changes: list[Change]) -> None:
+        """Apply changes on the target. Keys of failed or diverging changes, and of changes that depend on them, are in
+        doubt."""
+        if not changes:
+            return
+        self.rounds.changed.update(await self._compactions.add_destinations(changes, self.target.servers))
+        parcels = [batch_of(change) for change in changes]
+        lost = [Failure("the connection was lost")] * len(parcels)
+        answers = lost if self.target.was_disconnected else await self.target.gate.send(parcels)
+        doubted = []
+        for change, parcel, answer in zip(changes, parcels, answers, strict=True):
+            if not agrees(parcel, answer) or any(name in self.doubts for name in change.names):
+                self._doubt_keys_of(change)
+                doubted.append(answer)
+        changes.clear()
+        if any(map(is_temporary, doubted)):
+            await self.target.refresh_topology()
+
+    async def _apply_keyless(self, change: Change) -> None:
+        """Apply a change that is not about individual keys."""
+        for step in change.steps:
+            if change.treatment is Treatment.TOO_MUCH:
+                raise UnsupportedChange("the source has swapped two databases (SWAPDB)")
+            if change.treatment is Treatment.EVERYWHERE:
+                await define(self.target, step)
+            if deletes_unnamed_keys(change):
+                self.target.distrusted = True  # The comparison of all keys finds them.
