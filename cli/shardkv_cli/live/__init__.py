@@ -16,7 +16,8 @@ no failure applies a change twice, and recovery rereads single keys instead of c
 
 The same two offsets make a comparison exact while clients write: ``comparison`` compares what the source had
 between them with what the target has there. It compares all keys of both sides once, and from then on those that change
-(``rounds``). If a primary of the target restarts, fails over or changes its slots, all keys are compared again.
+(``rounds``). If a primary of the target restarts, fails over, is flushed or changes its slots, all keys are compared
+again.
 
 ``permit`` has the rule about what the import may change, and ``imported_keys`` records the value that it has left under
 each name. Before it changes a key (``gate``), a function library or a search index (``defining``), it reads what the

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping, Sequence
+from typing import Final
 
 import trio
 
@@ -21,6 +23,9 @@ from .permit import Permit
 from .reading import Value, repacked, steps_for, values_in
 from .sending import writing
 from .servers import Answer, RequestBatch, Servers, error_in, ids_of, is_sound, is_temporary, text_of
+
+#: How often a server was flushed, in INFO commandstats. The import itself never flushes its target.
+_FLUSHES: Final = re.compile(r"^cmdstat_(?:flushall|flushdb|sflush):calls=[1-9]\d*", re.MULTILINE)
 
 
 def _about_key(step: Step) -> str:
@@ -144,7 +149,8 @@ class Target:
         self.distrusted, self._lost_connections = False, self.servers.lost_connections
 
     async def confirm(self) -> bool:
-        """Whether no primary has restarted, failed over or changed its slots since ``trust``. Raises Failure."""
+        """Whether no primary has restarted, failed over, been flushed or changed its slots since ``trust``. Raises
+        Failure."""
         if await self._read_state() != self._state:
             self.distrusted = True
         if not self.distrusted:
@@ -153,7 +159,7 @@ class Target:
         return not self.distrusted
 
     async def _read_state(self) -> list[object]:
-        steps: list[Step] = [(0, [b"INFO", b"server", b"replication", b"stats"])]
+        steps: list[Step] = [(0, [b"INFO", b"server", b"replication", b"stats", b"commandstats"])]
         steps += [(0, [b"CLUSTER", b"NODES"])] * self.servers.clustered
         patience = Patience(PATIENCE)
         while True:
@@ -180,7 +186,7 @@ class Target:
             self.runs.add(run)
             if facts.get("role") != "master":
                 return None
-            state += [run, facts.get("master_replid2")]
+            state += [run, facts.get("master_replid2"), _FLUSHES.findall(info)]
             for own in (line for text in nodes for line in parse_nodes(text) if line.myself):
                 state += [own.epoch, own.slots, own.migrating, own.importing]
                 owners.update((slot, place) for first, last in own.slots for slot in range(first, last + 1))

@@ -324,6 +324,20 @@ def test_a_target_that_has_lost_all_imported_keys_gets_a_new_copy(
     assert (set(ask(new, "KEYS", "*")), len(ask(new, "FT._LIST"))) == ({b"page", b"greeting"}, 1)
 
 
+@pytest.mark.parametrize("flush", ["FLUSHALL", "FLUSHDB", "SELECT 2; FLUSHDB"])
+def test_a_flush_of_the_target_is_noticed_while_the_source_is_idle(
+    old: Server, new: Server, run: Import, monkeypatch: pytest.MonkeyPatch, flush: str
+) -> None:
+    """The loss of only some imported keys counts as a client's deletion."""
+    send(old, "SET page 1; SELECT 1; SET other 1")
+    once_caught_up(monkeypatch, lambda: send(new, flush))
+    if flush == "FLUSHDB":
+        assert "in 1 key(s): 'page'." in fails(run("--wait"))
+    else:
+        succeeds(run("--wait"))
+        assert_equal(data_of([old]), data_of([new]))
+
+
 def test_a_refusal_does_not_cancel_the_new_copy_of_a_flushed_target(old: Server, new: Server, run: Import) -> None:
     send(old, "HSET page title 1; FT.CREATE pages SCHEMA title TEXT")
     succeeds(run("--wait"))
