@@ -47,7 +47,8 @@ def run(workspace: Workspace, suite: Suite, target: str) -> dict[str, str]:
     outcomes: dict[str, str] = {}
     with tempfile.TemporaryDirectory() as scratch, (workspace.folder_of(suite) / f"{target}.log").open("w") as log:
         source = workspace.unpack(suite, Path(scratch))
-        shutil.copy(Path(__file__).with_name("pottery_fixtures.py"), source)
+        for plugin in Path(__file__).parent.glob("*_fixtures.py"):
+            shutil.copy(plugin, source)
         report = Path(scratch) / "report.xml"
 
         def pytest(arguments: str) -> dict[str, str]:

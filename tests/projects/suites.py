@@ -41,5 +41,5 @@ SUITES: Final = (
     Suite("pottery", "3.0.1", (f"tests {_ASYNCIO} -p pottery_fixtures",), ("pytest-asyncio",)),
     Suite("dogpile.cache", "1.5.0", ("tests/cache/test_redis_backend.py",)),
     Suite("django-redis", "7.0.0", _DJANGO_REDIS, ("pytest-mock", "pytest-xdist", "msgpack")),
-    Suite("rq", "3.1.0", ("tests",), ("psutil",)),
+    Suite("rq", "3.1.0", ("tests -p rq_fixtures",), ("psutil",)),
 )
