@@ -89,4 +89,12 @@ def __getattr__(name: str) -> Any:
         raise ModuleNotFoundError(f"shardkv.{name} needs {library}-py: pip install {library}", name=library) from None
     finally:
         if collecting:
+            _skip_young_collections()
             gc.enable()
+
+
+def _skip_young_collections() -> None:
+    """Move all objects to the oldest generation. Otherwise the next two collections would visit the whole engine."""
+    if not gc.get_freeze_count():  # the application's frozen objects must stay so
+        gc.freeze()
+        gc.unfreeze()
