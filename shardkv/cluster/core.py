@@ -183,7 +183,7 @@ class Core:
     def has_older_electors(self, shard: str) -> bool:
         """Whether a voter or a node of a shard runs a version before 0.9.0. Such a version elects only replicas of
         primaries with slots, and grants leases only to those primaries."""
-        older = (self.view.nodes[peer.id] for peer in self.peers.values() if peer.announced.is_before_0_9)
+        older = (self.view.nodes[peer.id] for peer in self.peers.values() if peer.announced.release.names_no_leader)
         return any(node.shard_id == shard or self.view.votes(node) for node in older)
 
     @property

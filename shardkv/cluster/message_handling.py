@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 from .bus.headers import says_the_same
 from .bus.messages import (
     DISCOVERED,
-    LEADERS_VERSION,
     RESIGNING,
     STOPPING,
     UNCONFIRMED,
@@ -74,6 +73,7 @@ from .migration.taking import receive_withdrawal
 from .peers import Peer
 from .quorum.durability import receive_sync_request
 from .quorum.leading import receive_sync_ack, repeat_sync_request
+from .releases import release_of
 from .timing import SLOW_ANSWER
 from .topology.leaders import has_left, later_leader, leader_named_by, learn_leader, receive_correction
 from .topology.nodes import FAILING, HANDSHAKE, MASTER, NOFAILOVER, SLAVE, Node
@@ -226,8 +226,7 @@ def _record_announced(core: Core, peer: Peer, header: Header) -> None:
     announced.is_in_shard = header.shard_id == core.view.me.shard_id or header.primary == core.view.myself
     announced.discovered, announced.is_stopping = bool(header.mflags & DISCOVERED), bool(header.mflags & STOPPING)
     announced.shares_config, announced.takes_secret = header.shared is not None, header.takes_secret
-    announced.is_since_0_8, announced.is_before_0_9 = bool(header.version), header.version < LEADERS_VERSION
-    announced.knows_voters = header.voters is not None
+    announced.release = release_of(header, announced.release)
 
 
 def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, known: bool) -> None:

@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from .releases import Release
 from .topology.nodes import Node, NodeId
 
 if TYPE_CHECKING:
@@ -158,13 +159,8 @@ class Announced:
     takes_secret: bool = True
     """Whether the peer accepts logins with the cluster's secret. That is assumed until its first header arrives."""
     relay_key: bytes | None = None
-    knows_voters: bool = False
-    """Whether the peer's release supports voter lists."""
+    release: Release = Release.UNHEARD
     summary: bytes = b""
-    is_since_0_8: bool = False
-    """Whether the peer runs version 0.8.0 or a later one."""
-    is_before_0_9: bool = False
-    """Whether the peer has been heard, and runs a version before 0.9.0."""
     fence: int = 0
     """The last ``Header.fence``. A primary that has forgotten it in a restart clears it only once it is confirmed."""
     discovered: bool = False
@@ -254,8 +250,6 @@ class Peer:
     """Since when the peer has been a primary without a working replica (``replica_migration.py``)."""
     copy_id: str = ""
     """The ID of the peer's copy, according to its last ``SyncAck`` (``quorum/leading.py``)."""
-    knows_standby: bool = False
-    """Whether the peer's release counts itself as healthy while it is a standby (``quorum/leading.py``)."""
 
 
 @dataclass(frozen=True, slots=True)

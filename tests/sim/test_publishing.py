@@ -12,6 +12,7 @@ from shardkv.cluster.bus.wire import encode
 from shardkv.cluster.clients.publishing import MOST_WAITING, PART
 from shardkv.cluster.effects import Deliver
 from shardkv.cluster.orders import SendPublish, SendPublishBatch
+from shardkv.cluster.releases import Release
 from shardkv.resp.replies import OK
 
 LARGE = bytes(range(256)) * (5 * PART // 512) + b"end"
@@ -29,7 +30,7 @@ def test_every_node_gets_messages_of_any_size_in_order(cluster: Cluster) -> None
 
 def test_a_batch_counts_as_its_messages_and_reaches_a_node_before_0_9_one_by_one(cluster: Cluster) -> None:
     messages = ((b"a", b"1"), (b"b", b"2"))
-    cluster.machine("n0")._core.peers[cluster.id("n1")].announced.is_before_0_9 = True
+    cluster.machine("n0")._core.peers[cluster.id("n1")].announced.release = Release.V0_8
     cluster.order("n0", SendPublishBatch(messages))
     cluster.wait(1)
     for name, batches in (("n1", 0), ("n2", 1)):

@@ -7,11 +7,11 @@ from math import inf
 
 import pytest
 
-from shardkv.cluster.bus.messages import SyncAck, SyncRequest
+from shardkv.cluster.bus.messages import SyncRequest
 from shardkv.cluster.events import Reconfigured
 from shardkv.cluster.orders import Failover, Resign
 from shardkv.cluster.phases import Phase
-from shardkv.cluster.quorum import durability
+from shardkv.cluster.releases import Release
 from shardkv.resp.replies import OK
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.durable_world import STEP
@@ -164,7 +164,7 @@ def test_the_only_replica_that_may_be_elected_stays_in_the_set(seed):
 
 
 def test_a_replica_of_an_earlier_release_stays_in_the_set(seed, monkeypatch):
-    monkeypatch.setattr(durability, "SyncAck", lambda *fields, knows_standby: SyncAck(*fields, knows_standby=False))
+    monkeypatch.setattr(Release, "knows_standby", False)
     world = hosts(seed)
     world.stores["n2"].distance = FAR
     assert sets_seen(world, 1) == [{"n0", "n1", "n2"}]

@@ -209,7 +209,6 @@ def test_the_votes_for_a_candidate_that_hears_nothing_soon_end(shards):
 def test_a_replica_must_keep_pace_for_longer_after_recent_departures(seed, departures, ago, trial):
     world = one_shard(seed)
     core, (member, other) = world.machine("n0")._core, (Copy(world.id(name), "") for name in ("n1", "n2"))
-    core.peers[other.node].knows_standby = True
     core.as_primary.selection.departures[other.node] = departures, core.now - ago
     for steady, count in (0.9 * trial, 1), (trial, 2):
         states = [CopyState(member, True, True, 0), CopyState(other, True, True, 0, steady=steady)]

@@ -19,8 +19,6 @@ from ..voters.records import VoterList
 
 VERSION: Final = 10
 """The version of the bus, which rises when the messages change. ``handshake`` has the oldest supported one."""
-LEADERS_VERSION: Final = 9
-"""The first version in which headers name the leader of their shard, which is that of shardkv 0.9.0."""
 
 PAUSED: Final = 1
 """Header.mflags: the sender is a primary that has paused its writes for a manual failover."""

@@ -79,7 +79,7 @@ def _take_waiting(peer: Peer) -> list[SendPublishBatch]:
 
 def _send(core: Core, peer: Peer, order: SendPublishBatch, messages: list[Published]) -> None:
     assert peer.links.outbound is not None
-    if len(order.messages) > 1 and peer.announced.is_before_0_9:
+    if len(order.messages) > 1 and peer.announced.release.reads_no_batches:
         messages = [(PublishShard if order.sharded else Publish)(core.header, *each) for each in order.messages]
     for message in messages:
         core.send(peer.links.outbound, message)

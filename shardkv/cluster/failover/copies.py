@@ -142,7 +142,7 @@ def why_keep_copy(core: Core, source: SlotState | None) -> str:
         return "the primary has started from an older copy of its disk"
     if not core.data.keys or core.data.is_resync_ordered:
         return ""
-    if primary.announced.is_before_0_9:  # Such a version may name no term.
+    if primary.announced.release.names_no_leader:
         return ""
     if source is not None and not source.is_of(view.me.shard_id):
         return "the primary's data are those of another shard"

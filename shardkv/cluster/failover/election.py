@@ -167,8 +167,8 @@ def _enter_again(core: Core, primary: Node, lost: Candidacy) -> Candidacy:
 
 
 def _votes_by_shard(core: Core) -> bool:
-    """Whether all reachable voters run version 0.8.0 or a later one."""
-    return all(core.peers[node].announced.is_since_0_8 for node in core.view.reachable_voters() if node in core.peers)
+    voters = (core.peers[node] for node in core.view.reachable_voters() if node in core.peers)
+    return all(voter.announced.release.votes_by_shard for voter in voters)
 
 
 def choose_epoch(core: Core, primary: Node) -> int:

@@ -116,7 +116,7 @@ def ask_member_to_take_over(core: Core, member: Peer, heard: list[Peer]) -> None
     """Ask a member of the in-sync set, which agrees unless it has restarted. If it is not among the replicas that this
     primary has ``heard`` from, those pass the request on."""
     request = StepAside(core.header, unfollowed=True, between=(core.view.myself, member.id))
-    for peer in [member] if member in heard else [peer for peer in heard if peer.announced.is_since_0_8]:
+    for peer in [member] if member in heard else [peer for peer in heard if peer.announced.release.relays_step_aside]:
         core.send_to(peer.id, request)
 
 

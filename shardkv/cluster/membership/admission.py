@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING
 
 from ..events import Credential, LinkUp, Received
 from ..peers import Peer
+from ..releases import release_of
 from ..timing import LOG_INTERVAL, SLOW_ANSWER
 from ..topology.nodes import HANDSHAKE
 
@@ -50,7 +51,7 @@ def forget_proof(peer: Peer) -> None:
 
 def admit_message(core: Core, event: Received) -> bool:
     """Whether a message may be processed. If not, its link is closed."""
-    if core.view.voter_list.ids and event.message.header.voters is None:
+    if core.view.voter_list.ids and not release_of(event.message.header).knows_voters:
         _complain(core, event, "this cluster has voters, which its release does not know; upgrade it")
         core.cut(event.link)
         return False

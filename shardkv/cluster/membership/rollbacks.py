@@ -13,8 +13,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ..bus.messages import LEADERS_VERSION, Header
+from ..bus.messages import Header
 from ..peers import Peer
+from ..releases import release_of
 from ..topology.nodes import MASTER, Node, unpack_bitmap
 from ..topology.view import ClusterView
 from ..voters.records import NO_LIST
@@ -50,7 +51,7 @@ def _can_be_replaced(view: ClusterView, node: Node) -> bool:
 
 
 def _has_forgotten(view: ClusterView, leader: Node, header: Header) -> bool:
-    if header.version < LEADERS_VERSION:
+    if release_of(header).names_no_leader:
         return False
     slots, claimed = leader.slots & ~view.unclaimed, unpack_bitmap(header.slots)
     if header.shard_id != leader.shard_id:

@@ -221,7 +221,7 @@ def _resume(core: Core, offer: Offer, reason: str) -> None:
 
 
 def _knows_number(peer: Peer, offer: Offer) -> bool:
-    return bool(offer.number) and peer.announced.is_since_0_8
+    return bool(offer.number) and peer.announced.release.numbers_offers
 
 
 def read_outcome_from_pong(core: Core, peer: Peer, header: Header) -> None:

@@ -185,7 +185,7 @@ def receive_update(core: Core, update: Update) -> None:
     if node is None or node.id == core.view.myself or not node.config_epoch <= epoch <= update.header.current_epoch:
         return
     shard, peer = update.shard if valid_id(update.shard) else node.shard_id, core.peers[node.id]
-    if not update.shard and (peer.announced.is_before_0_9 or not peer.arrivals.last):
+    if not update.shard and (peer.announced.release.names_no_leader or not peer.arrivals.last):
         learn_leader(core, shard, leader_by_config_epoch(core, shard, node.id, epoch))
     elif update.leader is not None and valid_leader(update.leader, update.header.current_epoch):
         learn_leader(core, shard, update.leader)

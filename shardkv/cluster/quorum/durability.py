@@ -131,7 +131,7 @@ def receive_sync_request(core: Core, leader: Peer, request: SyncRequest, link: i
     shard = request.header.shard_id
     if request.known is not None:
         learn(core, shard, request.known)
-    counts_wrongly = leader.announced.is_before_0_9 and core.view.voter_list.acceptors != ALL_NODES
+    counts_wrongly = leader.announced.release.names_no_leader and core.view.voter_list.acceptors != ALL_NODES
     may_lead = not (counts_wrongly or has_successor(core, request.header))
     agreed = _sound(request) and may_lead and _note(core, shard, leader.id, request)
     if agreed and request.number and leader.id == core.view.me.primary:

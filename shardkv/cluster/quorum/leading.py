@@ -14,6 +14,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..bus.messages import SyncAck, SyncRequest
+from ..releases import release_of_acceptor
 from ..retries import next_attempt, next_renewal
 from ..timing import GATHERING, INSTANT, RENEWAL
 from ..topology.nodes import FAILING
@@ -112,7 +113,8 @@ def _retire(core: Core) -> None:
 def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
     """Handle the reply to a ``SyncRequest``."""
     lead = core.as_primary.leadership
-    sender.knows_standby, sender.copy_id = ack.knows_standby, ack.copy_id
+    sender.copy_id = ack.copy_id
+    sender.announced.release = release_of_acceptor(ack)
     if ack.sent <= core.left_shard_at:
         return
     if ack.known is not None:

@@ -50,13 +50,14 @@ def allow_time_to_ask(core: Core) -> None:
 
 
 def _may_renew_late(core: Core) -> bool:
-    """Whether a new lease would show that no other node has served since the last. The pongs of versions before 0.8.0
-    do not show that."""
+    """Whether a new lease would show that no other node has served since the last."""
     if core.settings.quorum:
         return bool(core.as_primary.leadership.recorded)
     if core.standing.phase in (Phase.FOLLOWING, Phase.CAMPAIGNING):
         return False  # Even if it has just been elected, it has no lease to renew.
-    is_shown = core.view.voter_list.ids or all(peer.announced.is_since_0_8 for peer in core.peers.values())
+    is_shown = core.view.voter_list.ids or all(
+        peer.announced.release.proves_late_leases for peer in core.peers.values()
+    )
     return core.needs_lease and bool(is_shown)
 
 

@@ -65,7 +65,7 @@ def choose(core: Core, members: tuple[Copy, ...], replicas: list[CopyState]) -> 
 def _is_welcome(core: Core, state: CopyState, *, is_member: bool) -> bool:
     """Whether a replica belongs in the set even if the shard could do without it."""
     peer = core.peers.get(state.copy.node)
-    if peer is None or not peer.knows_standby or peer.id == core.manual.pausing_for:
+    if peer is None or not peer.announced.release.knows_standby or peer.id == core.manual.pausing_for:
         return True  # a version before 0.6.0 would report itself as unhealthy, and a successor must be a member
     if state.behind or _is_leaving(core, state.copy):
         return False

@@ -22,8 +22,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ..bus.messages import LEADERS_VERSION, Header, Pong
+from ..bus.messages import Header, Pong
 from ..bus.validation import valid_leader
+from ..releases import release_of
 from .nodes import MASTER, Leader, Node, NodeId, unpack_bitmap
 
 if TYPE_CHECKING:
@@ -40,7 +41,7 @@ def learn_leader(core: Core, shard: str, leader: Leader | None) -> None:
 
 def leader_named_by(core: Core, header: Header) -> Leader | None:
     """Return who leads the sender's shard, according to the sender."""
-    if header.version >= LEADERS_VERSION:
+    if not release_of(header).names_no_leader:
         return header.leader
     is_owner = header.flags & MASTER and unpack_bitmap(header.slots)
     return leader_by_config_epoch(core, header.shard_id, header.sender, header.config_epoch) if is_owner else None

@@ -57,11 +57,11 @@ def is_majority_reachable(view: ClusterView) -> bool:
 def next_acceptors(core: Core) -> int:
     """Return the kind of acceptors that the next voter list should have."""
     view, present = core.view, core.view.voter_list.acceptors
-    announced = [peer.announced for peer in core.peers.values() if not view.nodes[peer.id].flags & HANDSHAKE]
+    releases = [peer.announced.release for peer in core.peers.values() if not view.nodes[peer.id].flags & HANDSHAKE]
     if present == SWITCHING and not is_majority_reachable(view):
         return present
-    if any(each.is_before_0_9 for each in announced):
+    if any(each.names_no_leader for each in releases):
         return SWITCHING if present == VOTERS else ALL_NODES
     if present == ALL_NODES:  # A node that has not been heard may be an older one.
-        return SWITCHING if all(each.knows_voters for each in announced) else present
+        return SWITCHING if all(each.knows_voters for each in releases) else present
     return VOTERS

@@ -111,7 +111,7 @@ def switch_acceptors(core: Core) -> None:
         or len(reachable := view.reachable_voters()) < view.quorum
     ):
         return
-    if any(node < view.myself and not core.peers[node].announced.is_before_0_9 for node in reachable):
+    if any(node < view.myself and not core.peers[node].announced.release.names_no_leader for node in reachable):
         return
     wanted = next_acceptors(core)
     if wanted < voters.acceptors or (wanted > voters.acceptors and core.now >= core.voters_change_until):
@@ -129,7 +129,7 @@ def _check_nodes(core: Core, goal: tuple[NodeId, ...]) -> None:
     if 2 * sum(not view.nodes[identity].flags & FAILING for identity in goal) <= len(goal):
         raise ReplyError("ERR Most of these voters are not reachable: the cluster would stop")
     for peer in () if view.voter_list.ids else core.peers.values():
-        if not peer.announced.knows_voters and not view.nodes[peer.id].flags & HANDSHAKE:
+        if not peer.announced.release.knows_voters and not view.nodes[peer.id].flags & HANDSHAKE:
             raise ReplyError(
                 f"ERR Node {peer.id} ({view.nodes[peer.id].address}) has not answered, or runs a release without "
                 "voters. Start it, upgrade it or remove it first"
