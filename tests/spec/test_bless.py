@@ -111,6 +111,15 @@ def test_blessed_keys_stay_and_may_exceed_the_limit_by_a_quarter(kv: EngineClien
     assert kv("SET", "k", 1) == "OK"
 
 
+def test_a_pipeline_of_writes_cannot_exceed_what_blessings_allow(kv: EngineClient) -> None:
+    kv("CONFIG", "SET", "maxmemory", 1 << 30, "maxmemory-policy", "volatile-lru")
+    add_blessed(kv, 0)
+    kv("CONFIG", "SET", "maxmemory", limit := int(told(kv, "memory", "used_memory")) + 1_000_000)
+    replies = kv.pipeline(*(["SET", number, "x" * 1000] for number in range(3000)))
+    assert 1.2 * limit < int(told(kv, "memory", "used_memory")) < 1.3 * limit
+    assert replies.splitlines()[-1].startswith(b"-OOM")
+
+
 def test_reads_do_not_search_again_for_what_only_a_blessing_holds(kv: EngineClient, monkeypatch) -> None:
     kv.pipeline(*(["SET", number, "x" * 1000] for number in range(100)))
     add_blessed(kv, 0)

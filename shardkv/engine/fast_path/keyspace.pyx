@@ -135,7 +135,8 @@ cdef class Keyspace(Output):
         self.called_python = True
         memory.alarm()
         self.full = not memory.relieve()
-        return (self.full or not self.pressed) and not self.engine.readiness.is_replica
+        is_finished = self.full or not self.pressed or memory.held_by_blessings
+        return is_finished and not self.engine.readiness.is_replica
 
     # ---- finding keys
 

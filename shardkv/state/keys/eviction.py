@@ -52,7 +52,8 @@ class Evicting:
         self._statistics = statistics
         self._observers = observers
         self._fruitless = 0  #: the empty samples in a row at the end of the last ``make_room``
-        self._given_up = (-1, 0.0)  #: the count of changes when a search last found only blessed keys, and the time
+        #: The count of changes when a search last found only blessed keys, and the time.
+        self._searched_in_vain = (-1, 0.0)
         self._evicted_size = 0.0  #: the mean bytes of recently evicted keys; 0 before the first
         self.policy = Policy.named("noeviction")
         self._eviction = eviction(self.policy, rng)
@@ -60,7 +61,7 @@ class Evicting:
     def set_policy(self, policy: Policy) -> None:
         """Switch to this policy."""
         if policy != self.policy:
-            self.policy, self._evicted_size, self._given_up = policy, 0.0, (-1, 0.0)
+            self.policy, self._evicted_size, self._searched_in_vain = policy, 0.0, (-1, 0.0)
             self._eviction = eviction(policy, self._rng)
 
     def make_room(self, target: float) -> bool:
@@ -70,7 +71,8 @@ class Evicting:
             return False
         stopwatch = self._time.stopwatch
         started = stopwatch()
-        if self._given_up[0] == self._databases.changes and started < self._given_up[1] + RESTING_SECONDS:
+        changes, searched_at = self._searched_in_vain
+        if changes == self._databases.changes and started < searched_at + RESTING_SECONDS:
             return False
         until = started + _time_limit(self._config.maxmemory_eviction_tenacity)
         # Samples of blessed keys take time, so one call may end long before it has had enough empty ones.
@@ -84,7 +86,7 @@ class Evicting:
             self._observers.waiting.serve()
         self._fruitless = fruitless
         if fruitless >= FRUITLESS and self.meets_blessings:
-            self._given_up = self._databases.changes, started
+            self._searched_in_vain = self._databases.changes, started
         return fruitless < FRUITLESS
 
     @property

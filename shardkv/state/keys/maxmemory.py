@@ -2,7 +2,7 @@
 
 The memory of all keys is always counted (``keyspace/table/tally_pure.py``), and ``footprint.py`` adds the rest. LRU and
 LFU policies record accesses (``keyspace/key_usage.py``). Exceeding the limit makes requests pass the gates, so
-``relieve`` evicts keys before the next request. If it cannot, only the requests that need memory leave the fast path.
+``relieve`` evicts keys before the next request. If it cannot, only the requests that it refuses leave the fast path.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ class MemoryLimit:
         self._overdue = 0  #: the bytes of unfreed values beyond their allowance, which count against the limit
         self.pressed = False  #: the limit is exceeded
         self.starved = False  #: the limit is exceeded and nothing can be evicted
-        self._held_by_blessings = False  #: the limit is exceeded, and only blessed keys are left to evict
+        self.held_by_blessings = False  #: the limit is exceeded, and only blessed keys are left to evict
         self.refuses_only = False  #: starved under a policy that never evicts, so ``relieve`` has nothing to try
         self._exceeded_since: float | None = None
         self._exceeded_seconds = 0.0
@@ -158,7 +158,7 @@ class MemoryLimit:
 
     def has_room(self, size: int) -> bool:
         """Whether ``size`` more bytes fit under the limit, after eviction if the policy allows it."""
-        if self._held_by_blessings:
+        if self.held_by_blessings:
             return size + self.accounting.size <= self._room + self._tolerance
         evicts = self._evicting.policy.order and not self.starved
         return size + (0 if evicts else self.accounting.size) <= self._room
@@ -199,8 +199,8 @@ class MemoryLimit:
         else:
             self.starved = True
         self.starved = self.starved and accounting.size > limit
-        self._held_by_blessings = bool(self.starved and evicts and self._evicting.meets_blessings)
-        if self._held_by_blessings:
+        self.held_by_blessings = bool(self.starved and evicts and self._evicting.meets_blessings)
+        if self.held_by_blessings:
             self.starved = accounting.size > limit + self._tolerance
         self.refuses_only = self.starved and not self._evicting.policy.order and not self._overdue
         if accounting.size <= accounting.limit:
@@ -230,7 +230,7 @@ class MemoryLimit:
         )
 
     def _relieved(self) -> None:
-        self.pressed = self.starved = self.refuses_only = self._held_by_blessings = False
+        self.pressed = self.starved = self.refuses_only = self.held_by_blessings = False
         if self._exceeded_since is not None:
             self._exceeded_seconds += self._time.stopwatch() - self._exceeded_since
             self._exceeded_since = None
@@ -242,7 +242,7 @@ class MemoryLimit:
     def deadline(self) -> int | None:
         """The current time if ``tick`` has work to do, or None."""
         evicts = self.pressed and self._evicting.policy.order and not self.starved and self._may_evict()
-        return self._time.now if (evicts and not self._held_by_blessings) or self._is_stamping else None
+        return self._time.now if (evicts and not self.held_by_blessings) or self._is_stamping else None
 
     def tick(self) -> None:
         """Continue unfinished stamping or eviction."""
