@@ -206,7 +206,9 @@ class MigratingWorld(DurableWorld):
         yield from self._arrive(name)
         if (ask := self._route(name, key, RequestTraits(write=value is not None))) is not None:
             yield from self._answer(name)
-            name = self.by_ip[ask.text.split()[2].partition(":")[0]].name
+            if not (ip := ask.text.split()[2].partition(":")[0]):
+                return  # The target has lost its address. As with Redis, the client cannot follow.
+            name = self.by_ip[ip].name
             yield from self._arrive(name)
             if self._route(name, key, RequestTraits(write=value is not None, asking=True)) is not None:
                 return

@@ -31,4 +31,5 @@ def test_later_headers_keep_what_an_acknowledgement_has_shown(knows_standby, rel
 
 def test_nothing_is_assumed_of_a_peer_that_has_not_been_heard():
     questions = [name for name, member in vars(Release).items() if isinstance(member, property)]
-    assert questions and not any(getattr(Release.UNHEARD, name) for name in questions)
+    assert questions
+    assert not any(getattr(Release.UNHEARD, name) for name in questions)

@@ -27,7 +27,7 @@ from .risks import electable_shards, is_catching_up, risks, voters_of
 from .single_endpoint import is_endpoint_option
 from .stale_nodes import stale_nodes
 from .survey import NodeReport, Survey, survey
-from .view import SLOTS, NodeLine, show_ranges, signature, to_ranges
+from .view import SLOTS, show_ranges, signature, to_ranges
 
 #: A lock of this age, in milliseconds, is reported.
 STUCK_MS = 3000
@@ -321,13 +321,8 @@ def replicas_of(seen: Survey) -> Counter[str]:
     return Counter(
         node.line.primary
         for node in seen.nodes
-        if node.line.primary is not None and node.failure is None and not failed(node.line)
+        if node.line.primary is not None and node.failure is None and not node.line.is_failing
     )
-
-
-def failed(line: NodeLine) -> bool:
-    """Whether the node is flagged FAIL or PFAIL."""
-    return "fail" in line.flags or "fail?" in line.flags
 
 
 def document(seen: Survey, findings: list[Finding]) -> dict[str, Any]:

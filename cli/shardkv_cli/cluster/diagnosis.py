@@ -81,7 +81,7 @@ def is_serving(primary: NodeReport) -> bool:
 
 
 def _trouble_of(primary: NodeReport) -> str:
-    if primary.failure is not None and not {"fail", "fail?", "noaddr"}.intersection(primary.line.flags):
+    if primary.failure is not None and not primary.line.is_missed:
         return "cannot be asked"
     if not is_serving(primary):
         return "refuse requests"

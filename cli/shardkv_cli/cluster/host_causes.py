@@ -53,13 +53,14 @@ def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
         causes.append(Cause([text], _advice_for_disks(seen, faulty), symptoms(_OUTAGE)))
     if lost:
         causes.append(Cause([_describe_loss(seen, lost)], _advice_for_loss(seen, lost), symptoms(_OUTAGE)))
-    if reset := list(filter(seen.was_reset, cut_off_nodes(seen))):
+    unheard = cut_off_nodes(seen)
+    if reset := list(filter(seen.was_reset, unheard)):
         text = f"{_named(seen, reset)} got CLUSTER RESET, and the other nodes still list it."
         advice = ["take it out with remove-node, or bring it back as a replica:"]
         advice.append(admin_command("add-node", reset[0].address, seen.asked, "--replica"))
         causes.append(Cause([text], advice, symptoms(_OUTAGE)))
     # A node that cannot write its nodes.conf falls silent on the bus.
-    cut_off = [node for node in cut_off_nodes(seen) if node not in reset]
+    cut_off = [node for node in unheard if node not in reset]
     if cut_off := [node for node in cut_off if all(node.host != other.host for other in faulty)]:
         ports = ", ".join(map(str, sorted({node.line.bus_port for node in cut_off})))
         text = f"the other nodes cannot reach {_named(seen, cut_off)}, although this tool can."
@@ -86,7 +87,7 @@ def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
 def cut_off_nodes(seen: Survey) -> list[NodeReport]:
     """The nodes that answer this tool, but not most voters."""
     voters = voters_of(seen)
-    votes = Counter(line.id for voter in voters for line in voter.view or () if {"fail", "fail?"} & set(line.flags))
+    votes = Counter(line.id for voter in voters for line in voter.view or () if line.is_failing)
     return [node for node in seen.nodes if node.failure is None and 2 * votes[node.line.id] > len(voters)]
 
 

@@ -158,8 +158,8 @@ async def join_or_reset(
         raise Resumable(f"{failure.message} (the node was reset, so you can run the same command again)") from None
 
 
-async def _with_new_id(place: Address, access: Access) -> Member:
-    """Renew a former voter that this cluster does not list. Its records are of no use, and its ID may be banned."""
+async def with_new_id(place: Address, access: Access) -> Member:
+    """Renew an empty node that this cluster does not list. Any records are of no use, and its ID may be banned."""
     async with connect(place, access) as client:
         await reset(client, "HARD")
     return await examine_one(place, access)
@@ -294,7 +294,7 @@ def add_node(
         undo = f"{admin_command('remove-node', address, new)} if status lists it, or else CLUSTER RESET on {new}"
         with if_unfinished(f"it may have joined in part: run {undo}, and then add it again"):
             if member.has_records and all(node.line.id != member.id for node in seen.nodes):
-                member = run(lambda: _with_new_id(new, access))
+                member = run(lambda: with_new_id(new, access))
             run(lambda: join_or_reset(seen, member, head, access))
         if all(node.cluster_state == "ok" for node in seen.nodes):
             run(lambda: wait_until_serving(new, access))

@@ -132,7 +132,7 @@ def failover_obstacle(seen: Survey, replica: NodeReport, *, force: bool = False)
     if not primary.line.slots:
         return Obstacle(f"its primary {primary.address} has no slots")
     # What counts is whom the replica reaches, which may be more than this tool does.
-    suspected = {line.id for line in replica.view or () if {"fail", "fail?"}.intersection(line.flags)}
+    suspected = {line.id for line in replica.view or () if line.is_failing}
     cut = {line.id for line in replica.view or () if not line.connected}
     down = [node for node in seen.nodes if node.failure is not None and node.line.id in suspected | cut]
     voters = voters_of(seen)

@@ -63,9 +63,8 @@ def has_failed(seen: Survey, node: NodeReport) -> bool:
 
 
 def suspects(observer: NodeReport, node: NodeReport) -> bool:
-    """Whether a running node has heard nothing from another for a node timeout, or has met a different one instead."""
-    flags = (flag for line in observer.view or () if line.id == node.line.id for flag in line.flags)
-    return not {"fail", "fail?", "noaddr"}.isdisjoint(flags)
+    """Whether a running node misses another."""
+    return any(line.is_missed for line in observer.view or () if line.id == node.line.id)
 
 
 def _who_may_hear(seen: Survey, node: NodeReport) -> str:

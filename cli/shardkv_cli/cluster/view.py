@@ -52,6 +52,16 @@ class NodeLine:
         return "handshake" not in self.flags and "noaddr" not in self.flags
 
     @property
+    def is_failing(self) -> bool:
+        """Whether the node is flagged FAIL or PFAIL."""
+        return "fail" in self.flags or "fail?" in self.flags
+
+    @property
+    def is_missed(self) -> bool:
+        """Whether the node has not been heard for a node timeout, or a different one has answered in its place."""
+        return self.is_failing or "noaddr" in self.flags
+
+    @property
     def slot_count(self) -> int:
         """How many slots it serves."""
         return count_slots(self.slots)

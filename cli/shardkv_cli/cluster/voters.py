@@ -76,7 +76,7 @@ async def change_voters(seen: Survey, voters: Sequence[NodeReport], access: Acce
 
     async def are_missed() -> bool:
         async with connect(places[0], access) as client:
-            return all({"fail", "fail?"} & set(line.flags) for line in await read_view(client) if line.id in away)
+            return all(line.is_failing for line in await read_view(client) if line.id in away)
 
     if away:
         # The votes end one by one, those of failing nodes first. Any other order could leave no majority.

@@ -19,9 +19,8 @@ from ..cluster.configuration import options_for_new_nodes
 from ..cluster.copies import heirs_of, running_replicas, why_irreplaceable
 from ..cluster.failover import require_electable
 from ..cluster.forecast import Forecast
-from ..cluster.forming import examine_one
 from ..cluster.intentions import HOST_CHANGE, WANTED_REPLICAS, Change, store
-from ..cluster.members import give_up_everywhere, join_or_reset, reset
+from ..cluster.members import give_up_everywhere, join_or_reset, with_new_id
 from ..cluster.migration.atomic import ENDED, jobs_of
 from ..cluster.placement import most_shards
 from ..cluster.plan import Member as NewNode
@@ -351,9 +350,7 @@ class HostChange:
         self._require_plan_holds(planned, seen)
         joined, _ = await self._sort_new_nodes([place], seen)  # also verifies that the node is still empty
         if not joined:
-            async with connect(place, self._access) as client:
-                await reset(client, "HARD")  # If it has just been removed, its id is banned for a minute.
-            member = await examine_one(place, self._access)
+            member = await with_new_id(place, self._access)
             self._members.add(member.id)
             await join_or_reset(seen, member, None, self._access, may_vote=False)
 

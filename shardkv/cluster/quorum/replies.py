@@ -55,9 +55,8 @@ def _may_renew_late(core: Core) -> bool:
         return bool(core.as_primary.leadership.recorded)
     if core.standing.phase in (Phase.FOLLOWING, Phase.CAMPAIGNING):
         return False  # Even if it has just been elected, it has no lease to renew.
-    is_shown = core.view.voter_list.ids or all(
-        peer.announced.release.proves_late_leases for peer in core.peers.values()
-    )
+    releases = (peer.announced.release for peer in core.peers.values())
+    is_shown = core.view.voter_list.ids or all(release.proves_late_leases for release in releases)
     return core.needs_lease and bool(is_shown)
 
 
