@@ -9,7 +9,7 @@ BIN := $(VENV)/bin
 PIP_INSTALL := PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_ACTION=ignore PIP_NO_INPUT=1 $(BIN)/python -m pip install -qq
 PYTEST := $(BIN)/python -m pytest -q
 # Wire tests mostly wait. Each test module runs on one worker, so that its servers start only once.
-SUITE := HYPOTHESIS_PROFILE=ci $(PYTEST) -n 5 --dist loadfile --no-loadscope-reorder --durations 10
+SUITE := HYPOTHESIS_PROFILE=ci $(PYTEST) -n 5 --dist loadfile --no-loadscope-reorder --durations 10 --cpu-times 20
 # Short tests come last, so that all workers finish together. The repository's tests are part of check.
 TESTS := $(addprefix tests/,released wire platforms faults compat bench support sim properties types modules unit spec)
 SAMPLE := $(shell grep '^tests/' tests/sample.txt)

@@ -32,7 +32,7 @@ SEED = int(os.environ.get("SHARDKV_SEED") or _drawn)
 # However busy the machine is, a node writes each log line before it goes on. So a test may read the log after a reply.
 os.environ[WAIT_VARIABLE] = "60000"
 
-pytest_plugins = ["tests.support.failures"]
+pytest_plugins = ["tests.support.cpu_times", "tests.support.failures"]
 
 
 _TESTS = Path(__file__).parent

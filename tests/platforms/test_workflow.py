@@ -10,7 +10,7 @@ from tests.pythons.environments import run
 from tests.repository.sources import ROOT
 from tests.support import conda_packages
 
-WORKFLOW = ROOT / ".github/workflows/platforms.yml"
+WORKFLOW = ROOT / ".github/workflows/ci.yml"
 
 
 @pytest.mark.long

@@ -1,5 +1,6 @@
-# Tests and wheels on real systems. Untried: this file has only been checked with actionlint.
-name: platforms
+# The checks and tests of each commit, the tests on other systems, and the wheels. docs/contributing.md says how far
+# this file has been tried.
+name: ci
 
 on:
   push:
