@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from tests.support.oracle import Redis
+from tests.support.oracle import Redis88
 from tests.support.processes import Node, OptionValue, Server
 
 KINDS: Final[dict[str, tuple[type[Server], dict[str, OptionValue]]]] = {
     "shardkv": (Node, {}),
     "quorum": (Node, {"durability": "quorum"}),
-    "redis": (Redis, {}),
+    "redis": (Redis88, {}),
 }
 """By name, with options of their own; ``quorum`` is shardkv with ``durability quorum``."""

@@ -11,6 +11,11 @@ and has the kernel's own buffers. A window keeps it from filling the routers' qu
    that has waited for long tells the cluster machine nothing that is out of date.
 
 A pub/sub link ends with its main link. If it ends alone, or cannot be opened, the main link sends the backlog.
+CLUSTER LINKS shows both as one link.
+
+A backlog counts as long from 1 MB. From 4 MB, the commands that publish on the link reply late. Up to 16 MB wait for a
+link that is being opened, until its node is suspected. On a slow path, the window is what the path carries in a tenth
+of the node timeout, and at least 256 KB.
 """
 
 from __future__ import annotations
