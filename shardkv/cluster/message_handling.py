@@ -73,7 +73,7 @@ from .migration.taking import receive_withdrawal
 from .peers import Peer
 from .quorum.durability import receive_sync_request
 from .quorum.leading import receive_sync_ack, repeat_sync_request
-from .releases import release_of
+from .releases import release_of, release_of_acceptor
 from .timing import SLOW_ANSWER
 from .topology.leaders import has_left, later_leader, leader_named_by, learn_leader, receive_correction
 from .topology.nodes import FAILING, HANDSHAKE, MASTER, NOFAILOVER, SLAVE, Node
@@ -149,6 +149,7 @@ def handle_message(core: Core, event: Received) -> None:
             _learn(core, peer, header, link)
         receive_sync_request(core, peer, message, link)
     elif isinstance(message, SyncAck):
+        peer.announced.release = release_of_acceptor(message)
         receive_sync_ack(core, peer, message)
     elif isinstance(message, OffsetRequest):
         receive_offset_request(core, message, link)

@@ -148,7 +148,7 @@ class Arrivals:
 
 @dataclass(slots=True)
 class Announced:
-    """What a peer's last header said. ``message_handling.py`` records that."""
+    """What a peer's last messages said. ``message_handling.py`` records that."""
 
     offset: int = 0
     keys: int = 0

@@ -14,7 +14,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..bus.messages import SyncAck, SyncRequest
-from ..releases import release_of_acceptor
 from ..retries import next_attempt, next_renewal
 from ..timing import GATHERING, INSTANT, RENEWAL
 from ..topology.nodes import FAILING
@@ -114,7 +113,6 @@ def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
     """Handle the reply to a ``SyncRequest``."""
     lead = core.as_primary.leadership
     sender.copy_id = ack.copy_id
-    sender.announced.release = release_of_acceptor(ack)
     if ack.sent <= core.left_shard_at:
         return
     if ack.known is not None:
