@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from typing import TYPE_CHECKING, Final
 
 import trio
@@ -18,6 +18,7 @@ from ..disk.snapshots import Snapshots, number
 from ..process import clock
 from ..process.periodic import repeat
 from ..process.tasks import start_task
+from .demanded_fsyncs import DemandedFsyncs
 from .replica_client import ReplicaClient
 from .retention import Retention
 from .snapshot_sending import SnapshotSender
@@ -54,10 +55,7 @@ class ReplicationManager:
         self._retention = Retention(engine, append_only, log) if engine.config.cluster_enabled else None
         if self._retention is not None:
             self.client.before_replacing = self._retention.before_full_sync
-        self._synced = engine.replication.propagation.synced
-        self._synced.on_progress = self._serve_waits_soon
-        self._synced.on_demand = self._sync_soon
-        self._is_syncing = False
+        self._fsyncs = DemandedFsyncs(engine, reactor, append_only.writer, self._start_soon)
         self._could_not_log = False
         self.role_changed: Callable[[], None] = lambda: None
         engine.replication.downstream.transport = self
@@ -102,35 +100,10 @@ class ReplicationManager:
         self._replication.tick()
         self._reactor.flush_woken()
 
-    def _sync_soon(self) -> None:
-        if not self._is_syncing and self._synced.is_in_demand:
-            self._is_syncing = True
-            start_task(self.sender.nursery, "Syncing the AOF for WAITAOF", self._sync_on_demand, vital=True)
-            self._reactor.yield_soon()
-
-    async def _sync_on_demand(self) -> None:
-        """A replica tells its primary of each such fsync at once."""
-        told = None
-        try:
-            while await self._append_only.writer.sync_on_demand() or told != self._synced.on_disk:
-                if told != self._synced.on_disk:
-                    told = self._synced.on_disk
-                    if self._replication.is_replica and self._replication.linked:
-                        self._replication.acknowledge(told.offset)
-                await trio.lowlevel.checkpoint()
-        finally:
-            self._is_syncing = False
-
-    def _serve_waits_soon(self) -> None:
-        """An fsync can end in the middle of a round, so the clients in WAITAOF get their replies after it."""
-        if self._replication.acks.has_waits:
-            start_task(self.sender.nursery, "Answering WAITAOF", self._serve_waits, vital=True)
-            self._reactor.yield_soon()
-
-    async def _serve_waits(self) -> None:
-        self._engine.time.begin(clock.unix_ms())
-        self._replication.acks.serve_waits()
-        self._reactor.flush_woken()
+    def _start_soon(self, name: str, work: Callable[[], Awaitable[None]]) -> None:
+        """Run a task after the current round."""
+        start_task(self.sender.nursery, name, work, vital=True)
+        self._reactor.yield_soon()
 
     def _aux_fields(self) -> Iterator[tuple[bytes, bytes]]:
         """A snapshot's replication AUX fields."""
@@ -167,8 +140,7 @@ class ReplicationManager:
 
     def request_snapshot(self) -> None:
         """See ``Transport``."""
-        start_task(self.sender.nursery, "Starting a full sync", self._begin_snapshot, vital=True)
-        self._reactor.yield_soon()
+        self._start_soon("Starting a full sync", self._begin_snapshot)
 
     async def _begin_snapshot(self) -> None:
         """Fork outside PSYNC, so that the other clients of that round get their replies first. The fork is the latency
@@ -194,4 +166,4 @@ class ReplicationManager:
 
     def aof_offset(self) -> int | None:
         """See ``Transport``."""
-        return self._synced.on_disk.offset if self._append_only.state.enabled else None
+        return self._replication.propagation.synced.on_disk.offset if self._append_only.state.enabled else None

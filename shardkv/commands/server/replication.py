@@ -380,7 +380,7 @@ def waitaof(ctx: Context, local: int, count: int, timeout: bytes) -> Any:
     if here < local:
         replication.propagation.synced.demand()
     if there < count:
-        replication.downstream.ask_for_fsync()
+        replication.propagation.synced.on_demand_of_replicas()
     replication.acks.wait(ctx.session, count, local)
     return reply
 

@@ -31,7 +31,17 @@ _NOTHING: Final = SyncPoint(-1, 0)
 class SyncedWrites:
     """One node's progress. ``offset`` returns its current replication offset."""
 
-    __slots__ = ("_gap", "_offset", "has_gap", "on_demand", "on_disk", "on_progress", "period", "wanted")
+    __slots__ = (
+        "_gap",
+        "_offset",
+        "has_gap",
+        "on_demand",
+        "on_demand_of_replicas",
+        "on_disk",
+        "on_progress",
+        "period",
+        "wanted",
+    )
 
     def __init__(self, offset: Callable[[], int]) -> None:
         self._offset = offset
@@ -42,6 +52,7 @@ class SyncedWrites:
         self.wanted = -1  #: the latest period that a client waits for
         self.on_progress: Callable[[], None] = lambda: None
         self.on_demand: Callable[[], None] = lambda: None
+        self.on_demand_of_replicas: Callable[[], None] = lambda: None  #: a client waits for the fsyncs of replicas
 
     def demand(self) -> None:
         """Ask for an fsync of all writes so far, without waiting for its turn."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 from collections.abc import Callable, Iterator
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -426,6 +427,24 @@ def test_waitaof_starts_the_fsync_here_and_on_a_replica() -> None:
         replica.start()
         with replica.client() as client:
             wait_for(lambda: client("GET", "n") == b"399")
+
+
+def test_the_clients_of_one_round_ask_the_replicas_for_one_fsync() -> None:
+    with Node(**LOGGED) as node, node.client() as replica, node.client() as admin, ExitStack() as stack:
+        admin.must("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+        replica.send("PSYNC", "?", -1)
+        wait_for(lambda: b"state=online" in admin.must("INFO", "replication"), 60)
+        clients = [stack.enter_context(node.client()) for _ in range(5)]
+        for client in clients:
+            client.must("PING")
+        node.pause()
+        for client in clients:
+            client.send_bytes(request("INCR", "n") + request("WAITAOF", 0, 1, 0))
+        node.resume()
+        stream = b""
+        while stream.count(b"INCR") < len(clients) or b"shardkv-fsync" not in stream.rpartition(b"INCR")[2]:
+            stream += replica.socket.recv(4096)
+        assert stream.count(b"shardkv-fsync") < len(clients)
 
 
 def test_waitaof_waits_for_an_fsync_or_for_the_end_of_the_aof() -> None:
