@@ -21,19 +21,19 @@ if TYPE_CHECKING:
 
 
 class DemandedFsyncs:
-    """``start_soon(name, work)`` runs a task after the current round."""
+    """``after_round(name, work)`` runs a task after the current round."""
 
     def __init__(
         self,
         engine: Engine,
         reactor: Reactor,
         writer: AofWriter,
-        start_soon: Callable[[str, Callable[[], Awaitable[None]]], None],
+        after_round: Callable[[str, Callable[[], Awaitable[None]]], None],
     ) -> None:
         self._engine = engine
         self._reactor = reactor
         self._writer = writer
-        self._start_soon = start_soon
+        self._after_round = after_round
         self._replication = engine.replication
         self._is_syncing = self._is_asking = False
         self._reported = -1  #: the last period whose fsync has been reported
@@ -45,7 +45,7 @@ class DemandedFsyncs:
     def _sync_soon(self) -> None:
         if not self._is_syncing and self._synced.is_in_demand:
             self._is_syncing = True
-            self._start_soon("Syncing the AOF for WAITAOF", self._sync)
+            self._after_round("Syncing the AOF for WAITAOF", self._sync)
 
     async def _sync(self) -> None:
         while await self._writer.sync_on_demand():
@@ -55,7 +55,7 @@ class DemandedFsyncs:
     def _ask_soon(self) -> None:
         if not self._is_asking:
             self._is_asking = True
-            self._start_soon("Asking the replicas for an fsync", self._ask)
+            self._after_round("Asking the replicas for an fsync", self._ask)
 
     async def _ask(self) -> None:
         self._is_asking = False
@@ -65,7 +65,7 @@ class DemandedFsyncs:
 
     def _report_soon(self) -> None:
         if self._replication.acks.has_waits or self._reported < self._synced.wanted:
-            self._start_soon("Answering WAITAOF", self._report)
+            self._after_round("Answering WAITAOF", self._report)
 
     async def _report(self) -> None:
         """A primary answers its clients, and a replica tells its primary."""

@@ -55,7 +55,7 @@ class ReplicationManager:
         self._retention = Retention(engine, append_only, log) if engine.config.cluster_enabled else None
         if self._retention is not None:
             self.client.before_replacing = self._retention.before_full_sync
-        self._fsyncs = DemandedFsyncs(engine, reactor, append_only.writer, self._start_soon)
+        self._fsyncs = DemandedFsyncs(engine, reactor, append_only.writer, self._after_round)
         self._could_not_log = False
         self.role_changed: Callable[[], None] = lambda: None
         engine.replication.downstream.transport = self
@@ -100,7 +100,7 @@ class ReplicationManager:
         self._replication.tick()
         self._reactor.flush_woken()
 
-    def _start_soon(self, name: str, work: Callable[[], Awaitable[None]]) -> None:
+    def _after_round(self, name: str, work: Callable[[], Awaitable[None]]) -> None:
         """Run a task after the current round."""
         start_task(self.sender.nursery, name, work, vital=True)
         self._reactor.yield_soon()
@@ -140,7 +140,7 @@ class ReplicationManager:
 
     def request_snapshot(self) -> None:
         """See ``Transport``."""
-        self._start_soon("Starting a full sync", self._begin_snapshot)
+        self._after_round("Starting a full sync", self._begin_snapshot)
 
     async def _begin_snapshot(self) -> None:
         """Fork outside PSYNC, so that the other clients of that round get their replies first. The fork is the latency

@@ -372,7 +372,7 @@ class Cluster(Table, title="cluster"):
         Text(),
         "",
         "The change of hosts that shardkv-admin has begun and not finished. An empty value cancels it. "
-        "Meanwhile a primary that gives its last slot away does not become a replica by itself.",
+        "Meanwhile a shard that gives its last slot away waits for the tool to place its nodes.",
         scope=EQUAL,
     )
     cluster_migration_barrier = Option(

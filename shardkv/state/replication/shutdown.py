@@ -105,7 +105,7 @@ class Stopping:
         OSError, and then the node keeps running."""
         if force:
             self._after_aof = None
-        if now or self._readiness.busy is not None:
+        if now or self._readiness.busy is not None or self._readiness.loading:  # Nothing might call ``look``.
             self.hurry()
             self._after_clients = None
         if self.waiting:

@@ -13,7 +13,7 @@ from shardkv_cli.launcher.processes import read_record
 
 from tests.support.forks import run_admin, run_node
 from tests.support.ports import free_run_of_ports
-from tests.support.processes import Node
+from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
 
 pytestmark = pytest.mark.wire
@@ -91,3 +91,17 @@ def test_down_without_a_folder_fails_while_the_nodes_of_another_folder_run(tmp_p
             assert (done.returncode, advice in done.stderr) == (1, True)
     finally:
         assert run_admin("down", "--dir", ".", folder=home).stdout == "The nodes have stopped.\n"
+
+
+@pytest.mark.extended
+def test_down_does_not_wait_for_the_clients_of_a_replica(folder: Path) -> None:
+    port = free_run_of_ports(3)
+    words = "--shards", 1, "--replicas", 2, "--port", port, "--shutdown-timeout", 600
+    assert run_admin("up", "--detach", *words, folder=folder).returncode == 0
+    with Client("127.0.0.1", port + 1) as reader, Client("127.0.0.1", port + 1) as observer:
+        reader.must("READONLY")
+        wait_for(lambda: reader("GET", "events") is None, 60)
+        reader.send("XREAD", "BLOCK", 0, "STREAMS", "events", "$")
+        wait_for(lambda: b"blocked_clients:1" in observer.must("INFO"), 60)
+        assert run_admin("down", folder=folder).returncode == 0
+    assert "Redirecting clients" not in (folder / f"cluster/{port + 1}/node.log").read_text()

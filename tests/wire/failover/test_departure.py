@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import signal
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 import pytest
 
@@ -163,3 +163,24 @@ def test_a_removed_node_redirects_too(pair) -> None:
         stop_until_it_redirects(replica)
         assert is_moved(client("GET", "count"))
     assert replica.process.wait(60) == 0
+
+
+def test_a_loading_node_does_not_wait_for_clients(pair) -> None:
+    primary, replica = pair
+    ask(primary, "MSET", *(word for number in range(1000) for word in (f"{{count}}{number}", "x" * 1000)))
+    wait_for(lambda: ask(replica, "DBSIZE") > 1000, 60)
+    ask(replica, "SAVE")
+    replica.kill()
+    replica.options |= {"key-load-delay": 100_000, "loading-process-events-interval-bytes": 1024}
+    replica.begin()
+    wait_for(lambda: is_loading(replica), 60)
+    with in_use(replica):
+        replica.signal(signal.SIGTERM)
+        assert replica.process.wait(120) == 0
+    assert REDIRECTING not in replica.log
+
+
+def is_loading(node: Node) -> bool:
+    with suppress(OSError):
+        return b"loading:1" in ask(node, "INFO", "persistence")
+    return False
