@@ -13,6 +13,7 @@ import signal
 import ssl
 import subprocess
 import sys
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -38,7 +39,7 @@ class LaunchedHost:
     """One host. ``lines`` are added to its configuration file, and ``prefix`` runs a command on it."""
 
     def __init__(self, cluster: Launched, ip: str, count: int, lines: str, prefix: Sequence[str]) -> None:
-        self.cluster, self.ip, self._lines, self._prefix = cluster, ip, lines, prefix
+        self.cluster, self.ip, self._lines, self.prefix = cluster, ip, lines, prefix
         self.nodes = [f"{ip}:{cluster.port + number}" for number in range(count)]
         self.folder = cluster.folder / ip
         self.folder.mkdir()
@@ -56,7 +57,7 @@ class LaunchedHost:
         words = shlex.split(line.replace("--nodes 3", f"--nodes {len(self.nodes)}"))
         with (self.folder / "output").open("wb") as output:
             self.launcher = subprocess.Popen(
-                [*self._prefix, *words], stdout=output, stderr=output, env=cluster.environment
+                [*self.prefix, *words], stdout=output, stderr=output, env=cluster.environment
             )
 
     @property
@@ -207,6 +208,12 @@ class Launched:
         return [
             [str(head.address), *(str(line.address) for line in lines if line.primary == head.id)] for head in heads
         ]
+
+    def full_syncs(self) -> Counter[Path]:
+        """How many each node has had, by its log."""
+        return Counter(
+            {log: log.read_text().count("Full resync from master") for log in self.folder.glob("*/*/node.log")}
+        )
 
     def primaries_on(self, host: LaunchedHost) -> int:
         return sum(shard[0] in host.nodes for shard in self.shards())

@@ -26,21 +26,23 @@ _PORTS: Final = [first + node for first in (7000, 6379, 9121) for node in range(
 
 
 class Monitored(Launched):
-    """The host 10.0.0.N of the manual is 127.0.0.N, until ``renumber_hosts`` is called."""
+    """The host 10.0.0.N of the manual is 127.0.0.N, until ``renumber_hosts`` is called. ``lines`` are added to the
+    configuration of each host."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, lines: str = "") -> None:
         super().__init__(folder)
+        self._lines = lines
         self._prometheus_port = free_port()
         self._ports = {str(shown): str(self.port + number) for number, shown in enumerate(_PORTS)}
         self._addresses = {f"10.0.0.{number}": f"127.0.0.{number}" for number in range(1, 10)}
 
-    def host(self, address: str) -> LaunchedHost:
+    def host(self, address: str, nodes: int = 3) -> LaunchedHost:
         """The host with an address of the manual. A new one has an empty directory, and does not run yet."""
         ip = self.localized(address)
         # A machine that runs tests may be too busy for the manual's node timeout.
         lines = f"bind {ip}\nbind-source-addr {ip}\ncluster-node-timeout 4000\nrepl-diskless-sync-delay 0\n"
-        lines += "user monitor on >password +info +cluster|nodes\n"
-        return next((host for host in self.hosts if host.ip == ip), None) or self.add_host(ip, lines)
+        lines += "user monitor on >password +info +cluster|nodes\n" + self._lines
+        return next((host for host in self.hosts if host.ip == ip), None) or self.add_host(ip, lines, nodes=nodes)
 
     def renumber_hosts(self) -> None:
         """Call the running hosts 10.0.0.1 to 10.0.0.3 again, and give the further numbers to new hosts."""
@@ -78,10 +80,14 @@ class Monitored(Launched):
         return process.returncode, self._as_in_the_manual(said).replace("[y/N]: ", "[y/N]: y\n")
 
     @contextmanager
-    def prometheus(self) -> Iterator[None]:
-        """Run Prometheus with the manual's configuration and rules. Only its intervals and waits are shorter."""
+    def prometheus(self, *, waits_in_seconds: bool = True) -> Iterator[None]:
+        """Run Prometheus with the manual's configuration and rules. Only its intervals are shorter, and the rules may
+        wait for seconds in place of minutes."""
         self._configure_prometheus()
-        (self.folder / "alerts.yml").write_text(re.sub(r"\bfor: (\d+)m", r"for: \1s", RULES.read_text()))
+        rules = RULES.read_text()
+        (self.folder / "alerts.yml").write_text(
+            re.sub(r"\bfor: (\d+)m", r"for: \1s", rules) if waits_in_seconds else rules
+        )
         words = [prometheus_program("prometheus", self.folder), "--config.file=prometheus.yml"]
         words += ["--storage.tsdb.path=samples", f"--web.listen-address=127.0.0.1:{self._prometheus_port}"]
         with (

@@ -76,9 +76,7 @@ def test_the_commands_of_the_manual_give_three_shards_with_a_copy_and_a_voter_on
 @pytest.mark.extended
 def test_the_clients_of_the_manual_connect_and_its_fourth_host_comes_and_goes(cluster):
     def assert_spread_over(hosts):
-        # A replica that has moved to another shard keeps its former files for a day.
-        said = cluster.wait_until_healthy()
-        assert said.count("warning") == said.count("keeps its data from before a full sync"), said
+        assert "warning" not in cluster.wait_until_healthy()
         assert [cluster.primaries_on(host) for host in hosts] == [1] * len(hosts)
         assert [len({node.split(":")[0] for node in shard}) for shard in cluster.shards()] == [3] * len(hosts)
         assert cluster.run(sys.executable, "-c", python) == "b'hello'"
@@ -92,8 +90,10 @@ def test_the_clients_of_the_manual_connect_and_its_fourth_host_comes_and_goes(cl
     cluster.start(add_host(cluster, "127.0.0.4"))
     cluster.follow(add)
     assert_spread_over(cluster.hosts)
+    before = cluster.full_syncs()
     cluster.follow(remove)
     assert_spread_over(cluster.hosts[:3])
+    assert max((cluster.full_syncs() - before).values()) == 1
 
 
 @pytest.mark.extended
