@@ -35,7 +35,8 @@ SUITES: Final = (
     Suite(
         "channels_redis",
         "4.3.0",
-        (f"tests {_ASYNCIO} -k 'not sentinel'",),
+        # Two tests are marked as expected failures but usually pass. As ordinary ones they get a second try.
+        (f"tests {_ASYNCIO} --runxfail -k 'not sentinel'",),
         ("pytest-asyncio", "async-timeout", "cryptography"),
     ),
     Suite("pottery", "3.0.1", (f"tests {_ASYNCIO} -p pottery_fixtures",), ("pytest-asyncio",)),
