@@ -70,11 +70,18 @@ class Departure:
 
     @property
     def can_redirect(self) -> bool:
-        """Whether other nodes serve all slots. A node that has been removed remembers who did."""
+        """Whether other nodes serve all slots."""
+        cluster = self._sharding.cluster
+        return cluster is not None and not cluster.view.me.slots and not self.is_cluster_down
+
+    @property
+    def is_cluster_down(self) -> bool:
+        """Whether clients have nowhere to go. A node that has been removed remembers its cluster. One that has just
+        been elected does not serve yet, and could not hand over yet either."""
         cluster = self._sharding.cluster
         if cluster is None or cluster.view.me.slots:
             return False
-        return cluster.view.state == "ok" or self._sharding.former_view is not None
+        return cluster.view.state != "ok" and self._sharding.former_view is None
 
     def cancel(self) -> None:
         """The node keeps running, so its clients may return."""

@@ -191,7 +191,7 @@ class Stopping:
 
     def _check_clients(self, request: _Request) -> None:
         is_in_use = self._is_in_use()
-        if is_in_use and self.left and self._departure.can_redirect:
+        if is_in_use and self.left and not self._departure.is_cluster_down:
             return
         if is_in_use:
             self._log("notice", "Shutting down although clients still send requests.")

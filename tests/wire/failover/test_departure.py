@@ -6,17 +6,18 @@ The timeouts are so long that only what a test does can end a wait.
 from __future__ import annotations
 
 import signal
-from collections.abc import Iterator
+import sys
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
 import pytest
 
+from shardkv.keyspace.slots import key_slot
 from tests.support.forks import run_admin
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
-from tests.support.writers import Writer
 from tests.wire.admin.test_remedies import ask
 from tests.wire.admin.test_voters import place
 from tests.wire.failover.test_shutdown_failover import role, shard
@@ -27,12 +28,31 @@ OPTIONS = {"shutdown_on_sigterm": "failover", "shutdown_timeout": 600}
 REDIRECTING = "Redirecting clients before shutting down."
 
 
-@pytest.fixture
-def pair(cluster_nodes) -> list[Node]:
-    primary, replica = nodes = shard(cluster_nodes, 2, **OPTIONS)
+#: A node that stays in use for ten minutes after a request.
+PATIENT = (
+    sys.executable,
+    "-c",
+    "import runpy; from shardkv.state.replication import departure; departure.QUIET_MS = 600_000; "
+    "runpy.run_module('shardkv_cli.node', run_name='__main__')",
+)
+
+
+def form(start: Callable[..., list[Node]]) -> list[Node]:
+    primary, replica = nodes = shard(start, 2, **OPTIONS)
     ask(primary, "SET", "count", 1)
     wait_for(lambda: listed(primary) == listed(replica) == {primary.port, replica.port}, 60)
     return nodes
+
+
+@pytest.fixture
+def pair(cluster_nodes) -> list[Node]:
+    def start(count: int, **options: object) -> list[Node]:
+        nodes = cluster_nodes(count, **options)
+        for node in nodes:
+            node.program = PATIENT
+        return [node.restart() for node in nodes]
+
+    return form(start)
 
 
 def listed(node: Node) -> set[int]:
@@ -44,19 +64,11 @@ def is_moved(reply: object) -> bool:
 
 
 @contextmanager
-def in_use(node: Node, *words: object) -> Iterator[Client]:
-    """A reader that never leaves, and another connection. A blocked read keeps the node in use until the stop, however
-    slow this machine is."""
-
-    def send(client: Client, numbers: range) -> range:
-        client.pipeline([("READONLY",), words or ("GET", "count")])
-        return numbers
-
-    with node.client() as blocked, Writer(node.client, send, pause=0.01) as reader:
-        blocked.must("READONLY")
-        blocked.send("XREAD", "BLOCK", 0, "STREAMS", "{count}events", "$")
-        reader.goes_on()
-        yield blocked
+def in_use(node: Node) -> Iterator[Client]:
+    """A connection that has read a key."""
+    with node.client() as client:
+        client.pipeline([("READONLY",), ("GET", "count")])
+        yield client
 
 
 def stop_until_it_redirects(node: Node) -> None:
@@ -65,31 +77,33 @@ def stop_until_it_redirects(node: Node) -> None:
 
 
 @pytest.mark.parametrize("stopped", [0, 1], ids=["primary", "replica"])
-def test_it_leaves_the_slot_maps_and_redirects_until_its_clients_have_moved(pair, stopped) -> None:
+def test_it_is_off_the_slot_maps_and_redirects_until_it_has_restarted(pair, stopped) -> None:
     node, other = pair[stopped], pair[1 - stopped]
     with in_use(node) as client:
-        wait_for(lambda: b"blocked_clients:1" in ask(node, "INFO"))
         stop_until_it_redirects(node)
-        assert client.read().code in ("MOVED", "UNBLOCKED")
-        assert client("GET", "count").text.endswith(place(other))
-        wait_for(lambda: listed(node) == listed(other) == {other.port})
+        assert client("GET", "count") == Refusal(f"MOVED {key_slot(b'count')} {place(other)}")
+        wait_for(lambda: listed(node) == listed(other) == {other.port}, 60)
         assert b"slave,fail" in ask(other, "CLUSTER", "NODES")
         assert b"shutdown_in_milliseconds" in ask(node, "INFO")
-    assert node.process.wait(60) == 0
-    node.start()
+    node.restart()
     wait_for(lambda: ask(other, "INCR", "count") and listed(other) == {node.port, other.port}, 60)
 
 
-def test_a_publisher_counts_as_use(pair) -> None:
-    def publish(client: Client, numbers: range) -> range:
-        client.must("PUBLISH", "news", numbers[0])
-        return numbers
+def test_it_redirects_a_blocked_reader_and_exits_when_the_requests_have_ended(cluster_nodes) -> None:
+    _, replica = form(cluster_nodes)
+    with in_use(replica) as client:
+        client.send("XREAD", "BLOCK", 0, "STREAMS", "events", "$")
+        wait_for(lambda: b"blocked_clients:1" in ask(replica, "INFO"), 60)
+        replica.signal(signal.SIGTERM)
+        assert is_moved(client.read())
+        assert replica.process.wait(60) == 0
 
+
+def test_a_publisher_counts_as_use(pair) -> None:
     _, replica = pair
-    with Writer(replica.client, publish, pause=0.01) as publisher:
-        publisher.goes_on()
+    with replica.client() as publisher:
+        publisher.must("PUBLISH", "news", 1)
         stop_until_it_redirects(replica)
-    assert replica.process.wait(60) == 0
 
 
 def test_monitoring_subscribers_the_tool_and_the_endpoint_port_hold_no_node_up(pair) -> None:
@@ -148,12 +162,23 @@ def test_an_aborted_shutdown_brings_the_readers_back(pair) -> None:
 
 
 def test_a_node_that_is_elected_meanwhile_hands_over_again(pair) -> None:
-    _, replica = pair
+    primary, replica = pair
     with in_use(replica):
         stop_until_it_redirects(replica)
         ask(replica, "CLUSTER", "FAILOVER")
+        wait_for(lambda: ask(replica, "INCR", "count") and listed(replica) == {primary.port, replica.port}, 60)
+        replica.signal(signal.SIGTERM)
         assert replica.process.wait(60) == 0
     assert "Asking a replica to take over" in replica.log
+
+
+def test_it_stops_waiting_when_the_cluster_is_down(pair) -> None:
+    primary, replica = pair
+    with in_use(replica):
+        stop_until_it_redirects(replica)
+        primary.kill()
+        ask(replica, "CONFIG", "SET", "cluster-node-timeout", 500)
+        assert replica.process.wait(60) == 0
 
 
 def test_a_removed_node_redirects_too(pair) -> None:
@@ -162,7 +187,6 @@ def test_a_removed_node_redirects_too(pair) -> None:
     with in_use(replica), replica.client() as client:
         stop_until_it_redirects(replica)
         assert is_moved(client("GET", "count"))
-    assert replica.process.wait(60) == 0
 
 
 def test_a_loading_node_does_not_wait_for_clients(pair) -> None:
