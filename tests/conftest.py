@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 from shardkv_node.process.log_queue import WAIT_VARIABLE
+from shardkv_node.process.periodic import CHECK_VARIABLE
 from shardkv_testing.process import ServerProcess
 
 from tests.support.oracle import SETTINGS, Additional, Redis, Redis88, Valkey, redis_servers
@@ -31,6 +32,8 @@ SEED = int(os.environ.get("SHARDKV_SEED") or _drawn)
 
 # However busy the machine is, a node writes each log line before it goes on. So a test may read the log after a reply.
 os.environ[WAIT_VARIABLE] = "60000"
+# A node exits if a periodic job has work, and no event has woken it.
+os.environ[CHECK_VARIABLE] = "1"
 
 pytest_plugins = ["tests.support.cpu_times", "tests.support.failures"]
 

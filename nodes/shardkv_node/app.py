@@ -45,11 +45,10 @@ from .metrics.server import MetricsServer
 from .process import clock, process, sigterm
 from .process.crashes import Crashes
 from .process.faults import Faults
-from .process.idleness import slow_down_when_idle
 from .process.kernel_settings import KernelSettings
 from .process.logs import Log, exit_process, flush_log
 from .process.out_of_memory import OutOfMemoryExit
-from .process.periodic import still_idle
+from .process.periodic import pass_slowly
 from .process.pinned_files import pin_installation
 from .process.process_title import ProcessTitle
 from .process.service_jobs import ServiceJobs
@@ -414,6 +413,7 @@ class Node:
             side_task("Reloading certificates", self.world.tls.watch_files)
             side_task("Checking clients", sweep_clients, self.reactor)
             side_task("Measuring memory", watch_memory, self.engine, self.reactor)
+            start_task(nursery, "Waking all jobs", pass_slowly, vital=True)
             side_task("Sampling rates", sample, self.engine)
             side_task("Handling a signal", self._handle_signals, signals)
             start_task(nursery, "Loading", self._load_and_start, nursery, vital=True)
@@ -452,7 +452,6 @@ class Node:
         side_task("Trimming memory", trim_memory, self.engine)
         side_task("Adapting databases", adapt_databases, self.engine)
         side_task("Counting key sizes", count_key_sizes, self.engine)
-        side_task("Detecting idleness", slow_down_when_idle, self.engine)
         side_task("Running services", self._service_jobs.run, self.reactor)
         side_task("Starting a snapshot", self.snapshots.run)
         if self.listeners:
@@ -487,7 +486,6 @@ class Node:
                 stopping.begin(save=save, now="now" in words, force="force" in words, failover="failover" in words)
             except OSError:
                 stopping.by_signal = False  # the log has the reason, and the node goes on, as Redis does
-            still_idle()
             self.reactor.flush_woken()
 
     def _exit_inside_script(self) -> None:

@@ -85,8 +85,9 @@ class Ordered:
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """The state of this node's data. Reported ten times a second, immediately after ``PauseWrites`` and while
-    ``machine.failover_pending``, and just before a message for which ``needs_current_offset`` is true.
+    """The state of this node's data. It is reported ten times a second unless ``machine.steady``, immediately after
+    ``PauseWrites`` and while ``machine.failover_pending``, and just before a message for which ``needs_current_offset``
+    is true. A steady node reports once a second, and under requests as often as it renews its lease.
 
     ``offset``: the replication offset that a primary has written or a replica has applied; after a start, that of the
     loaded snapshot (0: unknown). ``keys``: the number of keys, excluding those being deleted or imported by atomic

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from enum import Enum
+from math import inf
 from typing import Final, TypeAlias
 
 from ..extensions import SharedField
@@ -279,6 +280,16 @@ class Primary:
         return sum(r.phase is Phase.ONLINE and r.aof_acked >= offset for r in self.replicas.values())
 
     # ---- time
+
+    def next_due(self, rules: Rules, *, quiet: bool, has_backlog: bool) -> float:
+        """The time until which ``due`` has no effects, and no replica begins to lag. It is 0 during a full sync."""
+        if not self.replicas:
+            return self.empty_since + rules.backlog_ttl + 1 if has_backlog and rules.backlog_ttl else inf
+        if any(replica.phase is not Phase.ONLINE for replica in self.replicas.values()):
+            return 0
+        heard = [replica.heard for replica in self.replicas.values() if replica.speaks]
+        patience = min(rules.timeout + 1, (rules.max_lag + 1) * 1000 if rules.max_lag else inf)
+        return min(inf if quiet else self._pinged + rules.ping_period, min(heard, default=inf) + patience)
 
     def due(self, now: int, rules: Rules, *, quiet: bool, has_backlog: bool) -> list[Due]:
         """The effects that are due. Called about ten times a second. ``quiet``: no PINGs, during a failover."""

@@ -31,6 +31,11 @@ class OutageWatch:
         self._back_at = inf  #: when the bus reached the primary again
         self._offset = 0  #: the primary's at that time
 
+    @property
+    def is_watching(self) -> bool:
+        """Whether an outage has begun, and its effect on the link is not known yet."""
+        return self._suspected or self._back_at < inf
+
     def finds_stuck(
         self, link: ReplicaLink, now: float, offsets: tuple[int, int], *, suspected: bool, heard: bool
     ) -> bool:

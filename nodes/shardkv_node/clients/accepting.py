@@ -109,8 +109,13 @@ class Acceptor:
         """Close all listeners."""
         self.stop_listening(list(self._listeners.values()))
 
+    @property
+    def is_waiting(self) -> bool:
+        """Whether accepting has paused, or the reserve has connections that have yet to introduce themselves."""
+        return bool(self._resting_until) or self._reserve.has_strangers
+
     def look(self) -> None:
-        """Resume accepting after a pause, and clear the reserve; called about ten times a second."""
+        """Resume accepting after a pause, and clear the reserve. Call it ten times a second while ``is_waiting``."""
         self._reserve.expire()
         if self._resting_until and stopwatch() >= self._resting_until:
             self._resting_until = 0.0

@@ -45,8 +45,11 @@ class Connections:
         self.postponed: dict[Session, None] = {}  #: their pipelines continue after other clients' turns
         self.writers = 0  #: connections that wait for their socket to become writable
         self.rounds: Rounds | None = None
+        self.wake_jobs: Callable[[], object] = tuple  #: the reactor sets it when it begins to run
         self._unswept: list[Connection] = []
         self._sweep_size = SWEEP_MIN
+        self._needs_pass = False  #: a connection that the last sweep has passed may linger, or have unsent replies
+        self._max_bulk = self._config.proto_max_bulk_len  #: at the beginning of that sweep
         self._resets = Resets()
         self.handshakes = Handshakes(poller, self.drop)
 
@@ -104,6 +107,7 @@ class Connections:
     def linger(self, connection: Connection) -> None:
         """Keep a client without further input for its remaining requests, or else only for its replies."""
         connection.ended = stopwatch()
+        self._ask_for_sweep()
         if not self._has_work(connection.session):
             connection.session.close_after_reply = True
             connection.session.refresh()
@@ -135,6 +139,7 @@ class Connections:
         interest = 0 if must_wait and not session.is_replica else READ
         if connection.unsent:
             interest |= WRITE
+            self._ask_for_sweep()
         if interest != connection.interest:
             self.writers += bool(interest & WRITE) - bool(connection.interest & WRITE)
             connection.interest = interest
@@ -164,6 +169,17 @@ class Connections:
 
     # ---- periodic checks
 
+    def _ask_for_sweep(self) -> None:
+        self._needs_pass = True
+        self.wake_jobs()
+
+    @property
+    def needs_sweep(self) -> bool:
+        """Whether ``sweep`` could find something to do."""
+        config = self._config
+        has_limits = config.timeout or config.maxmemory_clients or config.proto_max_bulk_len != self._max_bulk
+        return bool(has_limits or self._needs_pass or self._unswept or self._resets)
+
     def sweep(self) -> None:
         """Close idle clients, and apply soft output limits and changed options."""
         self._resets.sweep()
@@ -176,6 +192,7 @@ class Connections:
             if session.closed:
                 continue
             connection.parser.max_bulk = self._config.proto_max_bulk_len
+            self._needs_pass |= bool(connection.ended)
             if connection.ended and stopwatch() - connection.ended > LINGER_SECONDS:
                 self.drop(connection)
             elif timeout and _may_time_out(session) and now - session.last_seen > timeout * 1000:
@@ -186,7 +203,8 @@ class Connections:
 
     def _next_to_sweep(self) -> list[Connection]:
         """The next tenth of the connections: checking ten thousand at once would delay requests."""
-        if not self._unswept:
+        if not self._unswept and self.needs_sweep:
+            self._needs_pass, self._max_bulk = False, self._config.proto_max_bulk_len
             self._unswept = list(self.by_fd.values())
             self._sweep_size = max(SWEEP_MIN, len(self._unswept) // 10 + 1)
         batch = self._unswept[-self._sweep_size :]

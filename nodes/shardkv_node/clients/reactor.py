@@ -25,7 +25,7 @@ from shardkv.state.session import Session
 
 from ..process.clock import stopwatch, unix_ms
 from ..process.faults import Faults
-from ..process.periodic import call_due_jobs, still_idle
+from ..process.periodic import scheduler, this_task_is_routine
 from .accepting import Acceptor
 from .connections import UNREAD_MAX, Connections
 from .other_tasks import OtherTasks
@@ -91,6 +91,7 @@ class Reactor:
         self._yield_reasons: dict[str, None] = {}  #: reasons why other tasks must not be kept waiting
         self._sleep: tuple[trio.CancelScope, float | None] | None = None  #: while ``run`` waits, with its deadline
         self._others: OtherTasks | None = None
+        self._commands_at_wake = 0  #: the count of commands when Python code last woke the periodic jobs
         self.rounds = connections.rounds = self._compiled_rounds()
         self._serve = self._serve_round if self.rounds is None else self.rounds.serve
         if engine.config.io_threads > 1:
@@ -154,6 +155,9 @@ class Reactor:
         """Serve clients until cancelled."""
         engine = self._engine
         stats = engine.statistics.stats
+        jobs = scheduler()
+        self._connections.wake_jobs = jobs.wake
+        this_task_is_routine()
         self._others = None if self.rounds is None else OtherTasks.find(self._poller)
         busy, commands, active_until = False, stats.commands, 0.0
         while True:
@@ -172,10 +176,12 @@ class Reactor:
                 self.on_turn()
                 self._serving = True
                 seconds = 0.0 if self.delay or self.single_rounds else ROUNDS_SECONDS
+                if self.rounds is not None:
+                    self.rounds.ends_after_request = jobs.awaits_requests
                 busy = self._serve_for(seconds, self._wait if busy else 0.0)
                 self._serving = False
-                if stats.commands != commands or self.rounds is None or not self.rounds.tasks_have_io:
-                    still_idle()
+                if stats.commands != commands:
+                    jobs.note_requests()
                 if (deadline := engine.deadline) is not None and unix_ms() >= deadline:
                     self.tick()
                 if busy or stats.commands != commands:
@@ -214,7 +220,7 @@ class Reactor:
         has_io = rounds.tasks_have_io
         if others.runnable or (has_io and (not call_ready_readers() or others.have_io())):
             return False
-        has_worked = call_due_jobs(rounds.serve_waiting if stopwatch() < active_until else tuple) or has_io
+        has_worked = scheduler().call_due(rounds.serve_waiting if stopwatch() < active_until else tuple) or has_io
         may_go_on = has_worked or (busy and not others.have_io())
         if not may_go_on or self._postponed or rounds.round_seconds > 2 * ROUNDS_SECONDS:
             return False
@@ -233,6 +239,17 @@ class Reactor:
             else:
                 others.end()
         return active
+
+    def note_python(self) -> None:
+        """The compiled rounds have run Python code. Unless that was only for the acknowledgements of replicas, which
+        are not counted as commands, it may have given a periodic job work."""
+        if (commands := self._engine.statistics.stats.commands) != self._commands_at_wake:
+            self._commands_at_wake = commands
+            self._connections.wake_jobs()
+
+    def note_load(self) -> None:
+        """The compiled rounds have received much, or have held a reply for long."""
+        self._connections.wake_jobs()
 
     def seconds_to_deadline(self) -> float:
         """Until the engine or another task is due, while those are watched."""
@@ -271,6 +288,8 @@ class Reactor:
     def handle(self, fd: int, bits: int) -> None:
         """Handle a descriptor's events."""
         connection = self._connections.by_fd.get(fd)
+        if connection is None or not connection.session.is_replica:
+            self._connections.wake_jobs()
         if connection is None:
             if (callback := self._callbacks.get(fd)) is not None:
                 self._serving = False
@@ -290,6 +309,8 @@ class Reactor:
                     connection.rearm()  # the end of input is still to be read
         except FAULTS as error:
             self._connections.abort(connection, error)
+        if connection.session.closed:
+            self._connections.wake_jobs()
 
     def end_round(self) -> None:
         """Serve the sessions that were woken, then send all replies.
@@ -322,20 +343,27 @@ class Reactor:
 
     def tick(self) -> None:
         """Process the engine's timeouts and send the resulting replies."""
+        self._connections.wake_jobs()
         with self._faults.contained("Handling timeouts"):
             self._engine.tick(unix_ms())
         self.flush_woken()
 
     def sweep(self) -> None:
-        """Check listeners and connections; called about ten times a second."""
+        """Check listeners and connections. Call it ten times a second while ``needs_sweep``."""
         self.reception.look()
         self._connections.sweep()
+
+    def needs_sweep(self) -> bool:
+        """Whether ``sweep`` could find something to do."""
+        return self.reception.is_waiting or self._connections.needs_sweep
 
     def flush_woken(self) -> None:
         """Send what was queued from outside the loop (timers, the bus). Inside a command this is left to the end of
         its round."""
         if self._serving:
             return
+        if self._woken:
+            self._connections.wake_jobs()
         self._serving = True
         try:
             if self.rounds is not None and self._woken:

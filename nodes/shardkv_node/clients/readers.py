@@ -14,7 +14,7 @@ from typing import Final
 import trio
 from trio.lowlevel import RunVar, Task
 
-from ..process.periodic import Job, call_jobs_early
+from ..process.periodic import Job, scheduler, this_task_is_routine
 from ..process.tasks import start_task
 from .poller import READ, make_poller
 
@@ -28,11 +28,12 @@ class _Readers:
         start_task(None, "Calling readers", self._run, vital=True)
 
     async def _run(self) -> None:
+        this_task_is_routine()
         with closing(self._poller):
             while True:
                 await trio.lowlevel.wait_readable(self._poller.fileno())
                 self.call()
-                call_jobs_early()
+                scheduler().call_early()
 
     def add(self, fd: int, job: Job) -> None:
         self._poller.register(fd, READ)

@@ -61,6 +61,11 @@ class Reserve:
         connection.session.on_reserve = True
         connection.session.refresh()
 
+    @property
+    def has_strangers(self) -> bool:
+        """Whether a connection has yet to introduce itself."""
+        return bool(self._accepted and self._find_strangers())
+
     def expire(self) -> None:
         """Close the connections that have not introduced themselves in time."""
         for connection in self._find_strangers() if self._accepted else ():

@@ -26,6 +26,9 @@ class Resets:
     def __init__(self) -> None:
         self._waiting: list[tuple[socket.socket, float]] = []
 
+    def __len__(self) -> int:
+        return len(self._waiting)
+
     def add(self, fd: int) -> None:
         """Take a connection whose descriptor the caller is about to close."""
         with suppress(OSError):

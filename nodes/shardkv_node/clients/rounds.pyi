@@ -7,6 +7,7 @@ from .other_tasks import OtherTasks
 
 class Rounds:
     crowded: bool
+    ends_after_request: bool
     wait: float
     round_seconds: float
     tasks_have_io: bool

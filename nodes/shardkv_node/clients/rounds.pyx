@@ -16,6 +16,7 @@ from cpython.exc cimport PyErr_CheckSignals
 from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from cpython.object cimport PyObject
 from cpython.ref cimport Py_INCREF
+from libc.math cimport INFINITY
 from libc.errno cimport EAGAIN, EINTR, errno
 from libc.string cimport memcpy, strlen
 from posix.time cimport CLOCK_BOOTTIME, CLOCK_REALTIME
@@ -77,6 +78,7 @@ assert ROUND == ROUND_MAX
 
 cdef double JOBS_SECONDS = 0.0001  #: ``serve_waiting`` looks for requests when periodic jobs have taken this long.
 cdef double SLOW_ROUND_SECONDS = 0.001  #: After such a round it does not, or slow requests would hold up the jobs.
+cdef double LONG_HOLD_SECONDS = 0.05  #: A reply that waits so long for replicas wakes the periodic jobs.
 
 cdef BoolField ON_FAST_PATH = bool_field(Session, b"on_fast_path", b"bool")
 cdef DequeField WAITING = deque_field(Session, b"waiting", b"deque[list[bytes]]")
@@ -89,6 +91,7 @@ cdef ObjectField SESSION = object_field(Connection, b"session", b"Session")
 cdef BytesField PARTIAL_REQUEST = bytes_field(Connection, b"partial_request", b"bytes")
 cdef BytesField PREFETCHED = bytes_field(Connection, b"prefetched", b"bytes")
 cdef BoolField BETWEEN_REQUESTS = bool_field(RequestParser, b"between_requests", b"bool")
+cdef IntField COMMANDS = int_field(Stats, b"commands", b"int")
 cdef IntField BYTES_IN = int_field(Stats, b"bytes_in", b"int")
 cdef IntField BYTES_OUT = int_field(Stats, b"bytes_out", b"int")
 cdef IntField READS = int_field(Stats, b"reads", b"int")
@@ -151,9 +154,12 @@ cdef class Rounds(ClientTable):
     cdef set runnable  #: The other tasks that can run, or None while they are not watched.
     cdef int tasks_fd
     cdef readonly bint tasks_have_io
-    cdef double tasks_due
+    cdef double tasks_due  #: It is 0 if Python code may have changed it.
     cdef double served_at  #: When the clients last had their turn.
     cdef long long received  #: The bytes received since ``serve`` was called.
+    # ---- see ``periodic.py``
+    cdef public bint ends_after_request  #: ``serve`` returns as soon as a command has run.
+    cdef double reported_hold  #: When the last reply was made that the reactor knows to be held for long.
 
     def __cinit__(self):
         self.input = <char *>PyMem_Malloc(ROUND * ROOM + LARGE_ROOM)
@@ -201,8 +207,9 @@ cdef class Rounds(ClientTable):
         cdef epoll_event[ROUND] events
         cdef int ready, timeout
         cdef double spare, began, now = clock_seconds(CLOCK_BOOTTIME)
+        cdef long long commands = field_int(<PyObject *>self.stats, COMMANDS)
         self.tasks_have_io = False
-        self.fast_path.called_python = True
+        self.tasks_due = 0
         self.received = 0
         try:
             while True:
@@ -229,8 +236,13 @@ cdef class Rounds(ClientTable):
                 self.round_seconds = now - began
                 if PyDict_GET_SIZE(<PyObject *>self.postponed):
                     return True
+                if self.ends_after_request and field_int(<PyObject *>self.stats, COMMANDS) != commands:
+                    return True
         finally:
             self.flush_stats()
+            self.report_python()
+            if self.received > BUSY_INPUT:
+                self.reactor.note_load()
             self.served_at = clock_seconds(CLOCK_BOOTTIME)
 
     def serve_waiting(self):
@@ -251,6 +263,7 @@ cdef class Rounds(ClientTable):
         finally:
             self.reactor._serving = False
             self.flush_stats()
+        self.report_python()
         self.served_at = clock_seconds(CLOCK_BOOTTIME)
         self.round_seconds = self.served_at - began
 
@@ -258,10 +271,28 @@ cdef class Rounds(ClientTable):
         """Return the seconds until another task has something to do."""
         if self.runnable is None or self.runnable or self.tasks_have_io or not self.wait or self.received > BUSY_INPUT:
             return 0
-        if self.fast_path.called_python:
-            self.fast_path.called_python = False
+        self.report_python()
+        cdef double held_until = self.report_long_hold(now)
+        if not self.tasks_due:
             self.tasks_due = now + <double>self.reactor.seconds_to_deadline()
-        return min(self.tasks_due, self.quorum.pace_check_time()) - now
+        return min(self.tasks_due, self.quorum.pace_check_time(), held_until) - now
+
+    cdef inline int report_python(self) except -1:
+        if self.fast_path.called_python:
+            self.fast_path.called_python, self.tasks_due = False, 0
+            self.reactor.note_python()
+        return 0
+
+    cdef inline double report_long_hold(self, double now) except? -1:
+        """Tell the reactor if replicas are late. Return the time from which they would be."""
+        cdef double made = self.quorum.oldest_hold()
+        if made == self.reported_hold:
+            return INFINITY
+        if now < made + LONG_HOLD_SECONDS:
+            return made + LONG_HOLD_SECONDS
+        self.reported_hold, self.tasks_due = made, 0
+        self.reactor.note_load()
+        return INFINITY
 
     cdef int flush_stats(self) except -1:
         cdef PyObject *stats = <PyObject *>self.stats

@@ -19,7 +19,7 @@ import trio
 
 from shardkv.extensions import SharedField
 
-from ..process.periodic import poll
+from ..process.periodic import UNTIL_WOKEN, poll
 from .certificates import expiry_times, try_handshake
 from .pem import trouble, why
 
@@ -345,7 +345,7 @@ class Tls:
             if self._config.tls_auto_reload_interval:
                 await trio.sleep(self._config.tls_auto_reload_interval)
             else:
-                await poll(_IDLE_SECONDS, lambda: self._config.tls_auto_reload_interval)
+                await poll(_IDLE_SECONDS, lambda: self._config.tls_auto_reload_interval, lambda: UNTIL_WOKEN)
             files = self._files()
             if not self._config.tls_auto_reload_interval or not self.wanted or files == self._taken:
                 continue

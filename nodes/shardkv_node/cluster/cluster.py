@@ -35,7 +35,7 @@ from shardkv.cluster.migration.orphan_slots import claims_of, foreign_slots
 from shardkv.cluster.migration.slot_state import SlotState
 from shardkv.cluster.orders import AdminCommand, ResetNode, SendPublish
 from shardkv.cluster.shared.shared_config import Entries, SharedConfig
-from shardkv.cluster.timing import LATE
+from shardkv.cluster.timing import LATE, RENEWAL, SLOWEST_PROGRESS
 from shardkv.cluster.topology.nodes import NodeId, bitmap_of
 from shardkv.cluster.topology.view import ClusterView
 from shardkv.engine.cluster.failover_pause import FailoverPause
@@ -53,7 +53,7 @@ from ..disk.durable_files import FileLock
 from ..disk.shared_config_file import shared_path
 from ..endpoint.port import EndpointPort
 from ..process import clock
-from ..process.periodic import is_slowed, repeat, still_idle
+from ..process.periodic import HAS_WORK, Rest, each_interval, repeat, wake_jobs
 from ..process.tasks import start_task
 from .bus import Bus
 from .bus_links import BusLimits
@@ -86,7 +86,7 @@ if TYPE_CHECKING:
     from ..clients.tls import Tls
     from ..process.logs import Log
 
-#: Seconds between ``Progress`` events: normally, and during a manual failover.
+#: Seconds between ``Progress`` events: while something is under way, and during a manual failover.
 PROGRESS_SECONDS = 0.1
 HURRIED_SECONDS = 0.001
 #: The regular ticks of a busy replica come late by one to five times this, depending on its ID.
@@ -122,6 +122,9 @@ class ClusterNode:
         self._demoting = False  #: writes are paused until nodes.conf says that this node is a replica
         self._ordering = False  #: a CLUSTER command is running
         self._progress_needed = trio.Event()
+        self._rests = False  #: the periodic report of progress rests, because the node is steady
+        self._reported_offset = 0
+        self._is_idle = False  #: it also has had no write since the report before the last
         self.redial: Callable[[], None] = lambda: None  #: replaces the link to the primary
         self._names = NameServers(lambda places: self.driver.submit(Resolved(places)), log)
         self._relay_key = secrets.token_bytes(KEY_SIZE)
@@ -186,6 +189,7 @@ class ClusterNode:
             clock=self._clock,
             gather=self.bus.gather,
             stagger=self._stagger,
+            after_events=self._after_events,
         )
         self._published = PublishBatches(self.driver.order, self._clock)
         self._publishers = {
@@ -238,7 +242,7 @@ class ClusterNode:
         """All nodes have their regular ticks at the same moments, which saves idle ones a wake-up. The clients of a
         busy primary would wait for all those messages in a row, so its replicas send theirs a little later."""
         me = self.machine.view.me
-        if is_slowed() or not (me.is_replica and self.machine.is_at_rest):
+        if self._is_idle or not (me.is_replica and self.machine.is_at_rest):
             return 0.0
         scale = min(self.machine.settings.node_timeout, 1.0)  # A tenth of the node timeout would count as a stall.
         return scale * STAGGER_SECONDS * (1 + int(me.id[:2], 16) / 64)
@@ -299,14 +303,16 @@ class ClusterNode:
         self.driver.submit(self._progress())
         self.endpoint.start(nursery, self._listening, self.bus.take, self._take_hint)
         start_task(nursery, "The cluster's timers", self.driver.run, vital=True)
-        start_task(nursery, "Reporting progress", repeat, PROGRESS_SECONDS, self._report_progress, vital=True)
+        start_task(
+            nursery, "Reporting progress", repeat, PROGRESS_SECONDS, self._report_progress, self._rest, vital=True
+        )
         start_task(nursery, "Reporting progress", self._report_progress_often, vital=True)
         start_task(nursery, "Migrating slots", self._jobs.run, vital=True)
         start_task(nursery, "Deleting slots", self.hidden.run, vital=True)
         start_task(nursery, "Sending published messages", self._published.run)
         for publishers in self._publishers.values():
             start_task(nursery, "Releasing publishers", publishers.run)
-        start_task(nursery, "Probing bus links", repeat, CHECK_SECONDS, self._check_links)
+        start_task(nursery, "Probing bus links", repeat, CHECK_SECONDS, self._check_links, each_interval(CHECK_SECONDS))
         start_task(nursery, "Fetching definitions", self._definitions.run)
 
     def _check_links(self) -> None:
@@ -320,7 +326,9 @@ class ClusterNode:
         return bool(slow) and (not sharded or any(mate.id in slow for mate in self.machine.view.shard_mates))
 
     def _report_progress(self) -> None:
-        """Report ``Progress`` to the machine periodically."""
+        """Report ``Progress`` to the machine, and continue whatever waits for that."""
+        offset = self._engine.replication.history.offset
+        self._is_idle, self._reported_offset = self._rests and offset == self._reported_offset, offset
         self._failover_pause.advance(clock.unix_ms())
         self.driver.submit(self._progress())
         self.claim_free_slots()
@@ -336,10 +344,31 @@ class ClusterNode:
             self.hidden.report_emptied()
         self._following.check_link(self.redial)
         self._slow.check_in()
-        still_idle()
         self._reactor.flush_woken()
         if self.machine.failover_pending or (self.machine.is_admitting and self.driver.persisted):
             self._progress_needed.set()
+
+    def _rest(self) -> Rest:
+        """A steady node reports writes as often as it renews its lease. Whatever ends that state causes a report: an
+        event of the machine, or a reply that waits long for replicas."""
+        replication = self._engine.replication
+        is_waiting = (
+            self._loading
+            or self._has_free_slots
+            or self._taking
+            or self._failover_pause.pending
+            or self._jobs.is_running
+            or self.machine.leftover_strays
+            or self._following.is_recovering
+            or (replication.is_replica and not replication.linked)
+        )
+        self._rests = self.machine.steady and not is_waiting
+        renewal = self.machine.settings.node_timeout * RENEWAL
+        return Rest(every=SLOWEST_PROGRESS / 2, under_requests=renewal) if self._rests else HAS_WORK
+
+    def _after_events(self, has_news: bool) -> None:
+        if has_news or (self._rests and not self.machine.steady):
+            wake_jobs()
 
     def _report_progress_soon(self) -> None:
         self._progress_needed.set()
@@ -384,8 +413,6 @@ class ClusterNode:
         self.endpoint.check_view(self.view)
         if isinstance(message, OffsetReply):
             self._lease.renew()
-        if is_slowed() and not self.machine.steady:
-            still_idle()
         if self.machine.failover_pending:
             self._progress_needed.set()
         if message is None:
@@ -403,7 +430,7 @@ class ClusterNode:
             self.driver.submit(hint)
 
     def _is_outdated_by(self, header: Header) -> bool:
-        return self.machine.is_behind(header) and is_slowed()
+        return self._rests and self.machine.is_behind(header)
 
     def _on_persisted(self) -> None:
         """Resume what was waiting for nodes.conf. Clients that sent CLUSTER commands come first, because becoming a
@@ -432,7 +459,7 @@ class ClusterNode:
             self._engine.replication.downstream.transport.break_link()
         self.endpoint.on_view_change(view)
         apply_routes(self._engine, before, view)
-        if is_slowed() and view.in_sync.get(view.me.shard_id) != before.in_sync.get(view.me.shard_id):
+        if self._rests and view.in_sync.get(view.me.shard_id) != before.in_sync.get(view.me.shard_id):
             self._progress_needed.set()  # A new leader may be waiting for this replica.
         self._definitions.view_changed(view)
         self._proxy.view_changed()
@@ -490,6 +517,9 @@ class ClusterNode:
         self._slot_states.write()
         if self.machine.is_admitting:
             self._report_progress_soon()
+        before = self._engine.replication.quorum_acks.order
+        if replace(order, serial=before.serial, until=before.until) != before:
+            wake_jobs()
         until = self._clock.to_stopwatch(order.until)
         # A CLUSTER command that takes the node's slots away has exposed no write, and gets its reply.
         self._reactor.await_copies(
@@ -535,6 +565,8 @@ class ClusterNode:
         if type(order) is SendPublish:
             self._published.add(order)
             return CONGESTED if self._is_congested(sharded=order.sharded) else OK
+        if self._rests and self._engine.replication.history.offset != self._reported_offset:
+            self.driver.submit(self._progress())
         was_replica = self.machine.view.me.is_replica
         bus_effects = self.driver.bus_effects
         self._ordering = True

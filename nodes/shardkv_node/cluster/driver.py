@@ -95,10 +95,12 @@ class ClusterDriver:
         clock: Callable[[], float],
         gather: Callable[[Callable[[], object]], object] = call,
         stagger: Callable[[], float] = float,
+        after_events: Callable[[bool], object] = bool,
     ) -> None:
         """``deliver(channel, payload, sharded)`` is for subscribers here. ``clock``: seconds since the epoch, never
         jumping. ``gather`` is ``Bus.gather``. ``stagger`` returns by how many seconds a tick that is not urgent should
-        come late."""
+        come late. ``after_events`` is called when all events are handled, and learns whether they had other effects
+        than to send messages and to renew the wait for copies."""
         self._machine = machine
         self._bus = bus
         self._order = EffectOrder(records)
@@ -116,6 +118,8 @@ class ClusterDriver:
         self._clock = clock
         self._gather = gather
         self._stagger = stagger
+        self._after_events = after_events
+        self._has_news = False
         self._events: deque[Event] = deque()
         self._busy = False
         self._tickets = 0
@@ -184,6 +188,8 @@ class ClusterDriver:
             self._busy = False
         if self._sleeps_until and self._machine.deadline != self._sleeps_until:
             self._set_alarm()
+        has_news, self._has_news = self._has_news, False
+        self._after_events(has_news)
         return answers
 
     def order(self, order: AdminCommand) -> Reply:
@@ -196,6 +202,7 @@ class ClusterDriver:
         raise AssertionError(f"no answer to {order!r:.200}")
 
     def _perform(self, effect: Effect) -> None:
+        self._has_news |= type(effect) not in (Send, AwaitCopies)
         match effect:
             case Send():
                 self.bus_effects += 1

@@ -50,6 +50,11 @@ class Following:
         if node is not None and node.ip and self._replication.is_replica:
             self._replication.replicate_from(*self.address_of(node), sibling=sibling)
 
+    @property
+    def is_recovering(self) -> bool:
+        """Whether ``check_link`` has yet to judge the link after an outage of the primary."""
+        return self._replication.link is not None and self._outages.is_watching
+
     def check_link(self, redial: Callable[[], None]) -> None:
         """Dial again if that helps. Call this about ten times a second, after the machine has handled an event."""
         link = self._replication.link

@@ -69,7 +69,7 @@ class SlowRequests:
             self._log("warning", f"{name} of client {client} has kept this node busy for {seconds:.1f} seconds.")
 
     def check_in(self) -> None:
-        """Tell the thread that the event loop is running, and keep it supplied. Call this ten times a second."""
+        """Tell the thread that the event loop is running, and keep it supplied. Call this at least once a second."""
         if self._may_start and len(self._machine.view.nodes) > 1:
             self._start_thread()
         if (thread := self._thread) is None:
@@ -91,7 +91,7 @@ class SlowRequests:
         self._may_start = False
         try:
             self._thread = HintThread()
-            self._reactor.on_turn = self._thread.check_in  # An idle node calls ``check_in`` only once a second.
+            self._reactor.on_turn = self._thread.check_in  # A quiet node calls ``check_in`` only once a second.
         except OSError as error:
             self._log("warning", f"cluster-busy-timeout has no effect, because no thread can start: {error.strerror}")
 

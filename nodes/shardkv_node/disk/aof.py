@@ -17,6 +17,7 @@ from shardkv.config.schema import set_failed
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
+from shardkv.persist.aof.flushing import EVERYSEC, INTERVAL
 from shardkv.persist.aof.marks import ResumePoint
 from shardkv.persist.aof.state import REWRITING_CHILD
 from shardkv.persist.loading import LoadProgress
@@ -24,7 +25,7 @@ from shardkv.state.replication.propagation import Sink
 
 from ..process import clock
 from ..process.logs import exit_process
-from ..process.periodic import repeat
+from ..process.periodic import HAS_WORK, UNTIL_WOKEN, Rest, repeat, this_task_is_routine, wake_jobs
 from ..process.tasks import start_task
 from .aof_files import AofFolder, preload_source
 from .aof_loading import AofLoader
@@ -42,6 +43,8 @@ if TYPE_CHECKING:
 
 #: Seconds between checks for background work.
 LOOK_SECONDS: Final = 0.1
+#: The time that the task of an fsync may take to begin.
+_START_SECONDS: Final = 0.01
 
 
 class AppendOnly:
@@ -71,6 +74,7 @@ class AppendOnly:
         self.writer.child_is_working = lambda: children.running is not None
         if self._config.cluster_enabled:
             self.writer.position = lambda: (engine.replication.written(), engine.replication.point())
+        self._next_sync_at = 0.0
         self._rewriter = AofRewriter(
             engine, snapshots, children, self.writer, self._disk, log, self._record, self._stop_recording
         )
@@ -297,7 +301,7 @@ class AppendOnly:
         async with trio.open_nursery() as nursery:
             start_task(nursery, "Installing a rewritten AOF", self._rewriter.installer.run, vital=True)
             start_task(nursery, "BACKUP", self.backup.run)
-            await repeat(LOOK_SECONDS, lambda: self._run_due(nursery))
+            await repeat(LOOK_SECONDS, lambda: self._run_due(nursery), self._rest)
 
     def _run_due(self, nursery: trio.Nursery) -> None:
         if self.writer.is_open:
@@ -305,8 +309,30 @@ class AppendOnly:
             self.writer.commit()
             self.writer.confirm_if_clean()
         if self.writer.needs_sync:
-            start_task(nursery, "Syncing the AOF", self.writer.sync_in_background, vital=True)
+            self._next_sync_at = clock.stopwatch() + INTERVAL + _START_SECONDS
+            start_task(nursery, "Syncing the AOF", self._sync, vital=True)
         self._rewriter.start_if_due(nursery)
+
+    async def _sync(self) -> None:
+        this_task_is_routine()
+        await self.writer.sync_in_background()
+        if self.writer.is_behind or self.state.scheduled:
+            wake_jobs()
+
+    def _rest(self) -> Rest:
+        """Under ``everysec``, the first write after a pause is synced at once, and later ones a second after that."""
+        writer = self.writer
+        if writer.is_behind:
+            return HAS_WORK
+        if self._rewriter.is_wanted():
+            return Rest(every=0.0)
+        if not writer.is_open:
+            return UNTIL_WOKEN
+        if self._config.appendfsync != EVERYSEC:
+            return Rest(under_requests=INTERVAL)
+        if (left := self._next_sync_at - clock.stopwatch()) > 0:
+            return Rest(left)
+        return Rest(every=0.0) if writer.flushing.synced != writer.flushing.size else Rest(under_requests=0.0)
 
     # ---- commands and shutdown
 

@@ -84,7 +84,7 @@ class AofRewriter:
     def start_if_due(self, nursery: trio.Nursery) -> None:
         """Start a rewrite if one is scheduled or the AOF has grown enough, unless rewrites are backing off."""
         state = self._state
-        if self._is_preparing or not self._is_wanted():
+        if self._is_preparing or not self.is_wanted():
             return
         was_waiting = state.minutes_to_wait
         if state.limited(clock.unix_ms() // 1000):
@@ -98,7 +98,8 @@ class AofRewriter:
         self._is_preparing = True
         start_task(nursery, "Starting an AOF rewrite", self._sync_and_start, vital=True)
 
-    def _is_wanted(self) -> bool:
+    def is_wanted(self) -> bool:
+        """Whether a rewrite is scheduled or the AOF has grown enough, and no child is in the way."""
         state = self._state
         if self._children.running is not None or state.installing:
             return False
@@ -113,7 +114,7 @@ class AofRewriter:
         await self._writer.sync_ahead()
         await trio.lowlevel.checkpoint_if_cancelled()
         self._is_preparing = False
-        if not self._is_wanted():
+        if not self.is_wanted():
             return
         if not self._state.scheduled:
             self._log("notice", f"Starting automatic rewriting of AOF on {self._growth()}% growth")

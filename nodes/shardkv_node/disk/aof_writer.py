@@ -303,6 +303,11 @@ class AofWriter:
             self.synced.confirm(point)
 
     @property
+    def is_behind(self) -> bool:
+        """Whether a write was postponed or has failed, an fsync has failed, or a file has yet to be closed."""
+        return bool(self.unwritten or self._retired or self.state.write_fault or self.state.sync_fault)
+
+    @property
     def needs_sync(self) -> bool:
         """Whether ``sync_in_background`` has work, and is not at it."""
         return not self.state.syncing and (

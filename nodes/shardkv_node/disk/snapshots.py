@@ -9,6 +9,7 @@ import gc
 import os
 from collections.abc import Callable, Iterable
 from functools import partial
+from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO, Final, TypeAlias
 
@@ -31,7 +32,7 @@ from shardkv.state.versions import REDIS_VERSION
 from .. import platforms
 from ..process import clock, process
 from ..process.logs import exit_process
-from ..process.periodic import repeat
+from ..process.periodic import HAS_WORK, UNTIL_WOKEN, Rest, repeat
 from .durable_files import delete_leftovers, discard
 from .loading import (
     STEP_BYTES,
@@ -200,7 +201,18 @@ class Snapshots:
 
     async def run(self) -> None:
         """Save when a save point or BGSAVE SCHEDULE asks for it, until cancelled."""
-        await repeat(LOOK_SECONDS, self._look)
+        await repeat(LOOK_SECONDS, self._look, self._rest)
+
+    def _rest(self) -> Rest:
+        """A save point whose time has passed waits only for changes."""
+        state = self.state
+        if self._children.running is not None:
+            return UNTIL_WOKEN
+        if state.scheduled or (self._config.save and not state.ok):
+            return HAS_WORK
+        left = [state.last_save + seconds + 1 - clock.unix_ms() / 1000 for seconds, _ in self._config.save]
+        soonest = min((seconds for seconds in left if seconds > 0), default=inf)
+        return Rest(soonest, under_requests=0.0 if min(left, default=inf) <= 0 else inf)
 
     def _look(self) -> None:
         if self._children.running is not None:

@@ -72,6 +72,11 @@ class Greetings:
         if len(self._silent) > _SILENT_MAX:
             self._hand_to_bus(next(iter(self._silent)))
 
+    @property
+    def has_silent(self) -> bool:
+        """Whether a connection has yet to say what it is for."""
+        return bool(self._silent)
+
     def expire(self) -> None:
         """Stop waiting for connections that stay silent. Call it regularly."""
         limit = stopwatch() - _PATIENCE_SECONDS

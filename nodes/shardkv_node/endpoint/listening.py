@@ -34,6 +34,11 @@ class Listening:
         self._faults: dict[str, str] = {}  #: the logged reason why a port is not open
         self.replica_port = 0
 
+    @property
+    def lacks_port(self) -> bool:
+        """Whether a port could not be opened."""
+        return bool(self._faults)
+
     def update(self, *, cut_off: bool) -> None:
         """Open and close the ports. Call it regularly, since a port that is taken may become free."""
         config = self._config

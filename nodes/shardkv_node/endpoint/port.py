@@ -20,7 +20,7 @@ from shardkv.state.mode import Mode
 
 from ..clients.accepting import TOO_MANY, Arrival
 from ..clients.listeners import Listeners
-from ..process.periodic import repeat
+from ..process.periodic import repeat, while_true
 from ..process.tasks import start_task
 from .greetings import Greetings
 from .listening import Listening
@@ -110,11 +110,14 @@ class EndpointPort:
             self._relays.expire()
             self.update_ports()
 
+        def is_waiting() -> bool:
+            return greetings.has_silent or self._relays.has_clients or self.listening.lacks_port
+
         self._relays.start(nursery)
         self._reactor.reception.listen(bus_port, door=greetings.receive)
         self._running = True
         self.update_ports()
-        start_task(nursery, "Checking the endpoint port", repeat, _CHECK_SECONDS, check)
+        start_task(nursery, "Checking the endpoint port", repeat, _CHECK_SECONDS, check, while_true(is_waiting))
 
     def update_ports(self) -> None:
         """Open or close the ports as the options and the cluster's state require."""

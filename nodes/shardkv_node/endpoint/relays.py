@@ -162,6 +162,11 @@ class Relays:
         for client in list(self._waiting):
             self._give_up(client, reason)
 
+    @property
+    def has_clients(self) -> bool:
+        """Whether any client is relayed, or waits for that."""
+        return bool(self._pipes or self._waiting)
+
     def expire(self) -> None:
         """Close the connections that have waited too long, have died, or whose clients have left. Call it regularly."""
         if self._pipes:

@@ -15,7 +15,7 @@ from shardkv.extensions import is_compiled
 from shardkv.state import faults
 
 from .logs import Log
-from .periodic import repeat
+from .periodic import each_interval, repeat
 
 MESSAGE: Final = "Out Of Memory: the system has refused an allocation. Exiting without saving."
 #: Seconds after which the prepared line gets a new time stamp.
@@ -35,7 +35,7 @@ class OutOfMemoryExit:
 
     async def run(self) -> None:
         """Keep the line up to date until cancelled."""
-        await repeat(_RENEWAL_SECONDS, self._prepare)
+        await repeat(_RENEWAL_SECONDS, self._prepare, each_interval(_RENEWAL_SECONDS))
 
     def _prepare(self) -> None:
         self._line = self._log.formatted("warning", MESSAGE).encode()

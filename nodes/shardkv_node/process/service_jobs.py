@@ -17,6 +17,7 @@ from shardkv.state.modules.services import TICK_MS
 
 from ..clients.reactor import Reactor
 from . import clock
+from .periodic import this_task_is_routine, wake_jobs
 
 #: One slice of background work; clients are served between two.
 SLICE_SECONDS: Final = 0.003
@@ -42,9 +43,12 @@ class ServiceJobs:
     async def run(self, reactor: Reactor) -> None:
         """Until cancelled."""
         engine = self._engine
+        this_task_is_routine()
         while True:
-            self._work = trio.Event()
+            was_asked, self._work = self._work.is_set(), trio.Event()
             more = self._slice()
+            if was_asked or more:
+                wake_jobs()
             reactor.flush_woken()
             reactor.keep_yielding("services", more)
             reactor.single_rounds = more and engine.keys.services.deferred > self._bound // 2

@@ -9,16 +9,20 @@ import trio
 
 from shardkv.engine.engine import Engine
 from shardkv.engine.modules.idle_values import IdleValues
+from shardkv.state.statistics.stats import SAMPLE_SECONDS
 from shardkv.values import heap
 
 from ..clients.reactor import Reactor
 from ..disk.saving_child import Children
 from ..platforms import release_free_memory, resident_bytes
 from . import clock
-from .periodic import poll, repeat
+from .periodic import SLOW_PASS_SECONDS, UNTIL_WOKEN, Rest, poll, repeat, wake_jobs, while_true
 
 #: The interval of tasks that run ten times a second.
 BEAT_SECONDS: Final = 0.1
+#: Requests make work for these jobs only slowly, and many requests wake all jobs anyway.
+_RARELY: Final = Rest(under_requests=SLOW_PASS_SECONDS)
+_SOON: Final = Rest(under_requests=2.0)
 #: One step of the expire cycle. Between two steps clients are served, so no client waits longer than this for it.
 EXPIRE_STEP_SECONDS: Final = 0.001
 #: While many keys are due, the cycle works this share of the time; ``active-expire-effort`` adds to it (Redis: 25 %
@@ -32,7 +36,10 @@ async def expire_keys(engine: Engine, reactor: Reactor) -> None:
     def step() -> bool:
         if engine.replication.loaded is not None:
             return False  # a primary that may yet step aside keeps its data as a prefix of its successor's
+        changes = engine.statistics.stats.expired + engine.statistics.stats.expired_fields
         more = engine.keys.expiring.step(clock.unix_ms(), EXPIRE_STEP_SECONDS)
+        if changes != engine.statistics.stats.expired + engine.statistics.stats.expired_fields:
+            wake_jobs()
         reactor.flush_woken()
         return more
 
@@ -41,7 +48,7 @@ async def expire_keys(engine: Engine, reactor: Reactor) -> None:
 
     while True:
         hz: int = engine.config.hz
-        await poll(1 / hz, needs_another_pace)
+        await poll(1 / hz, needs_another_pace, while_true(lambda: engine.keys.expiring.has_work))
         more = True
         while more:
             share = EXPIRE_SHARE + 0.02 * (engine.config.active_expire_effort - 1)
@@ -73,9 +80,12 @@ async def free_values(engine: Engine) -> None:
             database.check_in(CHECKED_IN_AT_ONCE)
         return engine.keys.databases.free(_spent_in(TIDY_STEP_SECONDS))
 
+    def rest() -> Rest:
+        return Rest(every=0.0) if any(database.checked_out for database in engine.keys.databases.opened) else _SOON
+
     while True:
         if not step():
-            await poll(BEAT_SECONDS, step)
+            await poll(BEAT_SECONDS, step, rest)
         await trio.sleep(TIDY_STEP_SECONDS)
 
 
@@ -88,7 +98,7 @@ async def pack_values(engine: Engine) -> None:
 
     while True:
         if not step():
-            await poll(REST_SECONDS, step)
+            await poll(REST_SECONDS, step, lambda: Rest(every=1.0) if resting.is_unfinished else _RARELY)
         await trio.sleep(4 * TIDY_STEP_SECONDS)
 
 
@@ -99,7 +109,7 @@ async def adapt_databases(engine: Engine) -> None:
         return not engine.readiness.loading and engine.keys.databases.adapt_layouts(engine.config.maxmemory)
 
     while True:
-        await poll(LAYOUT_SECONDS, step)
+        await poll(LAYOUT_SECONDS, step, lambda: _RARELY)
         for _ in range(len(engine.keys.databases.opened)):
             await trio.sleep(4 * TIDY_STEP_SECONDS)
             if not step():
@@ -113,17 +123,23 @@ async def count_key_sizes(engine: Engine) -> None:
     sizes.in_background = True
     while True:
         if not sizes.step(_spent_in(TIDY_STEP_SECONDS)):
-            await poll(REST_SECONDS, lambda: sizes.counting)
+            await poll(REST_SECONDS, lambda: sizes.counting, while_true(lambda: sizes.counting))
         await trio.sleep((9 if sizes.is_wanted_soon else 199) * TIDY_STEP_SECONDS)
 
 
 async def sweep_clients(reactor: Reactor) -> None:
-    """Idle clients and output limits, ten times a second."""
-    await repeat(BEAT_SECONDS, reactor.sweep)
+    """Idle clients and output limits, ten times a second while there are any to check."""
+    await repeat(BEAT_SECONDS, reactor.sweep, while_true(reactor.needs_sweep))
 
 
 async def watch_memory(engine: Engine, reactor: Reactor) -> None:
-    """Measure the memory beside the keys ten times a second, and continue any unfinished eviction."""
+    """Measure the memory beside the keys, and continue any unfinished eviction. A node that is far from ``maxmemory``
+    measures less often."""
+
+    def rest() -> Rest:
+        if not engine.config.maxmemory:
+            return UNTIL_WOKEN
+        return Rest(under_requests=0.0) if 2 * engine.keys.memory.footprint.used > engine.config.maxmemory else _SOON
 
     def needs_room() -> bool:
         if engine.config.maxmemory:
@@ -131,7 +147,7 @@ async def watch_memory(engine: Engine, reactor: Reactor) -> None:
         return engine.keys.memory.deadline is not None
 
     while True:
-        await poll(BEAT_SECONDS, needs_room)
+        await poll(BEAT_SECONDS, needs_room, rest)
         while engine.keys.memory.deadline is not None:
             reactor.tick()
             await trio.sleep(TIDY_STEP_SECONDS)
@@ -157,7 +173,7 @@ async def compact_memory(engine: Engine, children: Children) -> None:
         return children.running is None and compaction.step(_spent_in(seconds))
 
     while True:
-        await poll(BEAT_SECONDS, lambda: step(0))
+        await poll(BEAT_SECONDS, lambda: step(0), lambda: _RARELY)
         more = True
         while more:
             seconds = max(config.active_defrag_cycle_us / 1e6, SHORTEST_STEP_SECONDS)
@@ -184,9 +200,13 @@ async def trim_memory(engine: Engine) -> None:
             release_free_memory()
             least = unexplained()
 
-    await repeat(TRIM_SECONDS, trim)
+    await repeat(TRIM_SECONDS, trim, lambda: _RARELY)
 
 
 async def sample(engine: Engine) -> None:
     """The rates of INFO stats."""
-    await repeat(BEAT_SECONDS, lambda: engine.statistics.stats.sample(clock.stopwatch()))
+
+    def rest() -> Rest:
+        return Rest(every=1.0) if engine.statistics.stats.has_rates else Rest(under_requests=0.0)
+
+    await repeat(SAMPLE_SECONDS, lambda: engine.statistics.stats.sample(clock.stopwatch()), rest)

@@ -63,7 +63,13 @@ class DemandedFsyncs:
         self._replication.flush()
         self._reactor.flush_woken()
 
+    def note_offset(self) -> None:
+        """Let a replica's acknowledgements say how much of the stream is on its disk."""
+        if self._replication.feed_in is not None:
+            self._replication.feed_in.fsynced = self._replication.downstream.transport.aof_offset()
+
     def _report_soon(self) -> None:
+        self.note_offset()
         if self._replication.acks.has_waits or self._reported < self._synced.wanted:
             self._after_round("Answering WAITAOF", self._report)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Awaitable, Callable, Iterator
+from math import inf
 from typing import TYPE_CHECKING, Final
 
 import trio
@@ -16,7 +17,7 @@ from shardkv.replication.primary import Replica
 from ..clients.reactor import Reactor
 from ..disk.snapshots import Snapshots, number
 from ..process import clock
-from ..process.periodic import repeat
+from ..process.periodic import HAS_WORK, Rest, repeat
 from ..process.tasks import start_task
 from .demanded_fsyncs import DemandedFsyncs
 from .replica_client import ReplicaClient
@@ -88,12 +89,17 @@ class ReplicationManager:
             start_task(nursery, "Following the primary", self.client.run, vital=True)
             if self._retention is not None:
                 start_task(nursery, "Deleting replaced data", self._retention.run)
-            await repeat(TICK_SECONDS, self._tick)
+            await repeat(TICK_SECONDS, self._tick, self._rest)
+
+    def _rest(self) -> Rest:
+        if self._could_not_log or self.client.cannot_log or not (seconds := self._replication.seconds_to_tick()):
+            return HAS_WORK
+        is_alone = seconds == inf and not self._engine.config.cluster_enabled and not self._replication.is_replica
+        return Rest(seconds, every=inf if is_alone else 1.0)  # The tick also keeps the engine's time from getting old.
 
     def _tick(self) -> None:
         self._engine.time.begin(clock.unix_ms())
-        if self._replication.feed_in is not None:
-            self._replication.feed_in.fsynced = self.aof_offset()
+        self._fsyncs.note_offset()
         if self._could_not_log and not self.client.cannot_log:
             self.client.resume_stream()
         self._could_not_log = self.client.cannot_log

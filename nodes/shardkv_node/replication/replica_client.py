@@ -39,6 +39,7 @@ from ..clients.tls import SecureSocket, Tls
 from ..cluster.dialling import dial, unwrapped
 from ..disk.snapshots import number
 from ..process import clock
+from ..process.periodic import this_task_is_routine, wake_jobs
 from .replica_intake import Intake, IntakeFault
 
 #: Bytes per read, of the stream and of a snapshot.
@@ -130,7 +131,9 @@ class ReplicaClient:
 
     async def run(self) -> None:
         """Until cancelled."""
+        this_task_is_routine()  # It sends an acknowledgement each second.
         while True:
+            wake_jobs()
             self._changed = trio.Event()
             link = self._replication.link
             if link is None:
@@ -151,7 +154,9 @@ class ReplicaClient:
         while True:
             while self._todo:
                 await trio.lowlevel.checkpoint_if_cancelled()  # a wait that had already ended does not raise
-                await self._perform(link, self._todo.popleft(), host, port)
+                await self._perform(link, effect := self._todo.popleft(), host, port)
+                if not isinstance(effect, Send):
+                    wake_jobs()
             feed = replication.feed_in
             if feed is not None and feed.paused:
                 self._apply(link, b"")
@@ -344,6 +349,7 @@ class ReplicaClient:
             self._sock = None
         self._end_intake()
         self._replication.offline()
+        wake_jobs()
 
     # ---- the stream
 

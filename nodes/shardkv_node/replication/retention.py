@@ -16,7 +16,7 @@ from shardkv.replication.history import ANCESTOR_FIELD
 from ..disk.replaced_data import ReplacedData
 from ..disk.snapshots import number
 from ..process import clock
-from ..process.periodic import poll
+from ..process.periodic import HAS_WORK, Rest, poll
 
 if TYPE_CHECKING:
     from ..disk.aof import AppendOnly
@@ -62,9 +62,13 @@ class Retention:
     async def run(self) -> None:
         """Delete the files when they are due, until cancelled."""
         while True:
-            await poll(_LOOK_SECONDS, self._drop_due)
+            await poll(_LOOK_SECONDS, self._drop_due, self._rest)
             await self._has_kept.wait()
             self._has_kept = trio.Event()
+
+    def _rest(self) -> Rest:
+        is_saving = self._append_only.writer.child_is_working()
+        return HAS_WORK if is_saving else Rest(every=1.0, under_requests=0.0)
 
     def _drop_due(self) -> bool:
         """Return whether the last folder is gone."""

@@ -241,6 +241,7 @@ cdef class Keyspace(Output):
 
     cdef int count_expiring(self, Request *request, int change) except -1:
         if change:
+            self.called_python |= not field_int(self.db, EXPIRING)  # The expire cycle rests until now.
             field_bytearray_data(self.db, VOLATILE)[request.slot] = 1
             field_add(self.db, EXPIRING, change)
         return 0

@@ -25,7 +25,7 @@ cdef class Output:
     cdef size_t propagation_size, propagation_capacity
     cdef PyObject *propagation_db
     cdef bint propagated
-    cdef bint called_python  #: Python code has run, and may have set a timer.
+    cdef bint called_python  #: Python code has run, or something else may have given a timer work.
     cdef list sinks
     cdef FastPathReplication propagation
 

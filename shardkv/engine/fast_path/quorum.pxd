@@ -14,6 +14,7 @@ cdef class FastPathQuorum:
     cdef long long safe_offset(self) noexcept
     cdef bint release(self, long long offset, double made) except -1
     cdef double pace_check_time(self) noexcept
+    cdef double oldest_hold(self) except? -1
     cdef int learn_commands(self) except -1
     cdef bint find_keys(self, const char *at, const char *end, list keys, long long *table, long long offset) except -1
     cdef list revealed_by(self, const char *begin, const char *end)

@@ -198,6 +198,10 @@ cdef class FastPathQuorum:
                 due = min(due, field_float(<PyObject *>acked, LOOK_AT))
         return due
 
+    cdef double oldest_hold(self) except? -1:
+        """Return when the first of the held replies was made, or infinity if none is held."""
+        return (<tuple>self.queue[0])[1] if len(self.queue) else INFINITY
+
     # ---- the keys of requests
 
     cdef int learn_commands(self) except -1:

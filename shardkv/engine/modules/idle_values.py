@@ -32,7 +32,7 @@ _NEVER: Final = -1
 class IdleValues:
     """The walks over all databases of an engine."""
 
-    __slots__ = ("_engine", "_rested", "_seen", "_swept", "_walk", "_walked", "_young")
+    __slots__ = ("_engine", "_is_postponed", "_rested", "_seen", "_swept", "_walk", "_walked", "_young")
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
@@ -42,12 +42,19 @@ class IdleValues:
         self._walk: Iterator[None] | None = None
         self._walked = _NEVER  #: the second in which the last walk began; no slot becomes idle within a second
         self._young = False  #: whether the walk has passed slots that are not idle yet
+        self._is_postponed = False  #: whether the next walk waits for the next second
+
+    @property
+    def is_unfinished(self) -> bool:
+        """Whether a further walk could find values to pack."""
+        return self._young or self._is_postponed
 
     def step(self, now: int, spent: Callable[[], bool]) -> bool:
         """Continue the walk, or start one if there may be work, until ``spent()``. ``now`` is in Unix
         milliseconds. True if the walk is not over."""
         if self._walk is None:
             commands = self._engine.statistics.stats.commands
+            self._is_postponed = commands != self._seen and now // 1000 == self._walked
             if (commands == self._seen and not self._young) or now // 1000 == self._walked:
                 return False
             if all(kind.rest is Value.rest for kind in self._engine.config.module_types.values()):

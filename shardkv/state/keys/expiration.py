@@ -177,7 +177,9 @@ class Expiring:
     def has_work(self) -> bool:
         """Whether ``step`` could find anything to do."""
         opened = self._databases.opened
-        return bool(self.remembered) or any(each.expiring or each.hash_times or each.extended for each in opened)
+        if self.remembered or any(each.extended for each in opened):
+            return True
+        return not self._readiness.is_replica and any(each.expiring or each.hash_times for each in opened)
 
     def step(self, now: int, budget_seconds: float) -> bool:
         """One bounded step over all databases (``now`` in Unix milliseconds). True if there is more to do at once."""

@@ -395,8 +395,19 @@ class Replication:
 
     # ---- time
 
+    def seconds_to_tick(self) -> float:
+        """For how long ``tick`` has nothing to do, unless a command or an event comes."""
+        is_changing = self.failover.active or self.stopping.waiting or (self.is_replica and not self.linked)
+        lacks_replicas = self.primary.replicas and CheckReason.MIN_REPLICAS in self._readiness.check_reasons
+        if is_changing or lacks_replicas or self.acks.has_waits:
+            return 0.0
+        has_backlog = self.history.backlog is not None and self.address is None
+        due = self.primary.next_due(self.downstream.rules(), quiet=self.address is not None, has_backlog=has_backlog)
+        # A deadline that has just passed is no sign of a missed event.
+        return due and max(due - self._time.now, 1) / 1000
+
     def tick(self) -> None:
-        """Do what is due; called about ten times a second."""
+        """Do what is due. Call it ten times a second, except for a pause of ``seconds_to_tick``."""
         self.flush()
         quiet = self.failover.waiting or self.address is not None
         has_backlog = self.history.backlog is not None and self.address is None

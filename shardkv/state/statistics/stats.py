@@ -13,6 +13,8 @@ from ...resp.info_text import one_word
 
 #: INFO keeps this many samples of each rate, one every 100 ms, as Redis does.
 SAMPLES: Final = 16
+#: The time for which one sample stands.
+SAMPLE_SECONDS: Final = 0.1
 #: The most distinct error codes that are counted.
 ERROR_CODES_MAX: Final = 128
 #: An error whose first word is longer counts as ERR, as in Redis.
@@ -30,10 +32,12 @@ class Rate:
         self._samples: deque[float] = deque(maxlen=SAMPLES)
 
     def sample(self, now: float, value: int) -> None:
-        """Add a sample from the counter's ``value`` at the time ``now``, in seconds."""
+        """Add a sample from the counter's ``value`` at the time ``now``, in seconds. After a pause it also
+        stands for the samples that were left out."""
         passed = now - self._sampled_at
         if self._sampled_at and passed > 0:
-            self._samples.append((value - self._value) / passed)
+            count = max(1, min(SAMPLES, round(passed / SAMPLE_SECONDS)))
+            self._samples.extend([(value - self._value) / passed] * count)
         self._sampled_at = now
         self._value = value
 
@@ -112,6 +116,12 @@ class Stats:
             code = one_word(code).replace(":", "_") if len(code) <= _CODE_MAX else "ERR"
         if code in self.errors or len(self.errors) < ERROR_CODES_MAX:
             self.errors[code] = self.errors.get(code, 0) + 1
+
+    @property
+    def has_rates(self) -> bool:
+        """Whether any rate is above zero."""
+        rates = self.input_rate, self.output_rate, self.replication_input_rate, self.replication_output_rate
+        return any(rate.per_second for rate in (self.commands_rate, *rates))
 
     def sample(self, now: float) -> None:
         """Add a sample to each rate."""

@@ -72,7 +72,7 @@ def test_a_bad_option_is_reported_with_its_location(tmp_path: Path, refused: Ref
     (tmp_path / "quotes.conf").write_text('port 7000\nlogfile "a\n')
     (tmp_path / "rename.conf").write_text('rename-command GET ""\nrename-command NOSUCH x\n')
     (tmp_path / "taken.conf").write_text("rename-command GET SET\n")
-    (tmp_path / "dir.conf").write_text("port 7000\ndir /nonexistent\n")
+    (tmp_path / "dir.conf").write_text("port 7000\ndir missing\n")
     done = run(tmp_path, "main.conf")
     assert (done.returncode, done.stdout) == (1, "")
     assert "more.conf, line 2: 'loglevel loud'" in done.stderr
@@ -80,14 +80,14 @@ def test_a_bad_option_is_reported_with_its_location(tmp_path: Path, refused: Ref
     assert "quotes.conf, line 2: 'logfile \"a': Unbalanced quotes" in refused("quotes.conf")
     assert "rename.conf, line 2: 'rename-command NOSUCH x': No such command" in refused("rename.conf")
     assert "taken.conf, line 1: 'rename-command GET SET': Target command name" in refused("taken.conf")
-    assert "dir.conf, line 2: 'dir /nonexistent': No such file or directory" in refused("dir.conf")
+    assert "dir.conf, line 2: 'dir missing': No such file or directory" in refused("dir.conf")
     assert "missing.conf': No such file or directory" in refused("missing.conf")
 
 
 def test_a_bad_option_elsewhere_is_reported_as_well(refused: Refused) -> None:
     assert "the command line, line 2: 'maxclients \"x\"'" in refused("--port", "7000", "--maxclients", "x")
     assert "standard input, line 2: 'maxclients x'" in refused("-", stdin="port 7000\nmaxclients x\n")
-    assert "'logfile \"/nonexistent/log\"': No such file" in refused("--logfile", "/nonexistent/log")
+    assert "'logfile \"missing/log\"': No such file" in refused("--logfile", "missing/log")
 
 
 def test_an_unavailable_resource_ends_the_start_with_one_clear_log_line(tmp_path: Path) -> None:

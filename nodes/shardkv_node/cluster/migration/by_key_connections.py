@@ -19,7 +19,7 @@ from hiredis import ProtocolError, Reader, ReplyError, pack_command
 
 from shardkv.commands.keys.migrate import MigrateBatch, Outcome
 
-from ...process.periodic import repeat
+from ...process.periodic import repeat, while_true
 from ...process.tasks import start_task
 from ..peer_replies import RECEIVE_SIZE, read_reply
 
@@ -176,7 +176,9 @@ class ConnectionCache:
     def start(self, nursery: trio.Nursery) -> None:
         """Begin to time out batches and to close idle connections."""
         start_task(nursery, "Timing out MIGRATE", self._time_out)
-        start_task(nursery, "Closing idle MIGRATE connections", repeat, 1.0, self._close_idle)
+        start_task(
+            nursery, "Closing idle MIGRATE connections", repeat, 1.0, self._close_idle, while_true(lambda: self._free)
+        )
 
     async def _time_out(self) -> None:
         while True:

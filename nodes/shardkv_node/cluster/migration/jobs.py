@@ -48,6 +48,11 @@ class SlotJobs:
         self._exports.remove(export)
         self._update_node()
 
+    @property
+    def is_running(self) -> bool:
+        """Whether ``check_links`` has a migration to check."""
+        return bool(self._exports) or self._imports.is_running
+
     def check_links(self) -> None:
         """Check the connections of the running migrations. Called periodically."""
         self._imports.check()

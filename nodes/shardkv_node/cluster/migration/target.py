@@ -104,6 +104,11 @@ class Imports:
                 self._taken.pop().enter("success")
             self._on_change()
 
+    @property
+    def is_running(self) -> bool:
+        """Whether ``check`` has an import to check."""
+        return bool(self._receiving or self._taken)
+
     def check(self) -> None:
         """End the imports that are complete, and those that have lost their source. Called periodically."""
         self._finish_if_serving()

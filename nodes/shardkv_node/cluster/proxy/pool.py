@@ -11,7 +11,7 @@ import trio
 
 from shardkv.cluster.topology.nodes import PFAIL
 
-from ...process.periodic import repeat
+from ...process.periodic import UNTIL_WOKEN, Rest, repeat
 from ...process.tasks import start_task
 from .links import Link, LinkProtocol
 
@@ -78,7 +78,7 @@ class Pool:
     def start(self, nursery: trio.Nursery) -> None:
         """Begin to open connections, and to close those that are not needed."""
         self._nursery = nursery
-        start_task(nursery, "Checking the proxy's connections", repeat, LOOK_SECONDS, self._maintain)
+        start_task(nursery, "Checking the proxy's connections", repeat, LOOK_SECONDS, self._maintain, self._rest)
 
     def _new(self, node: Node, protocol: LinkProtocol, *, shared: bool) -> Link:
         link = Link(node, protocol, self._reactor, shared=shared)
@@ -94,6 +94,9 @@ class Pool:
         if not link.was_opened:
             link.close()
         self._reactor.flush_woken()
+
+    def _rest(self) -> Rest:
+        return Rest(every=1.0, under_requests=0.0) if self._shared or self._private else UNTIL_WOKEN
 
     def _maintain(self) -> None:
         if self._shared or self._private:
