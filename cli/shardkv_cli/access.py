@@ -6,7 +6,7 @@ import ssl
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import wraps
-from typing import Any, TypeVar
+from typing import Any, Final, TypeVar
 
 import click
 from click.core import ParameterSource
@@ -17,6 +17,7 @@ from .numbers import FloatRange
 from .shell_commands import remember_options
 
 R = TypeVar("R")
+HOW_TO_LOG_IN: Final = "give the password with --password or REDISCLI_AUTH, and its user with --user"
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,6 +28,7 @@ class Access:
     user: str | None = None
     timeout: float = 5.0
     tls: ssl.SSLContext | None = None
+    how_to_log_in: str = HOW_TO_LOG_IN
 
 
 def access_options(command: Callable[..., R]) -> Callable[..., R]:

@@ -18,7 +18,7 @@ from shardkv_node.clients.tls import Stream, plain
 
 from shardkv.errors import ReplyError
 
-from .access import Access
+from .access import HOW_TO_LOG_IN, Access
 from .address import Address
 from .exits import Failure, Unchanged
 from .server_texts import Error, says
@@ -72,9 +72,9 @@ def is_loading(reply: Reply) -> bool:
     return isinstance(reply, ReplyError) and reply.code == "LOADING"
 
 
-def _advice_for(error: ReplyError) -> str:
+def _advice_for(error: ReplyError, how_to_log_in: str) -> str:
     if error.code == "NOAUTH":
-        return " (give the password with --password or REDISCLI_AUTH, and its user with --user)"
+        return f" ({how_to_log_in})"
     if says(error, Error.NO_CLUSTER):
         return " (it is a standalone server or an endpoint port; give the port of a cluster node)"
     return ""
@@ -83,7 +83,8 @@ def _advice_for(error: ReplyError) -> str:
 class Client:
     """A connection to one node; made by ``connect``."""
 
-    def __init__(self, address: Address, stream: Stream, timeout: float) -> None:
+    def __init__(self, address: Address, stream: Stream, timeout: float, how_to_log_in: str = HOW_TO_LOG_IN) -> None:
+        self._how_to_log_in = how_to_log_in
         self.address = address
         self.timeout = timeout
         self._stream = stream
@@ -125,7 +126,8 @@ class Client:
         reply = await self.call(*words)
         if isinstance(reply, ReplyError):
             shown = "AUTH" if words[0] == "AUTH" else " ".join(str(word) for word in words[:2]).upper()
-            raise Refused(f"{self.address} answered {shown} with: {reply.text}{_advice_for(reply)}", reply)
+            advice = _advice_for(reply, self._how_to_log_in)
+            raise Refused(f"{self.address} answered {shown} with: {reply.text}{advice}", reply)
         return reply
 
     async def text(self, *words: str | int) -> str:
@@ -217,7 +219,7 @@ class Client:
 @asynccontextmanager
 async def connect(address: Address, access: Access) -> AsyncIterator[Client]:
     """An authenticated ``Client`` for the block. Raises Failure if connecting or authenticating fails."""
-    client = Client(address, await _reach(address, access), access.timeout)
+    client = Client(address, await _reach(address, access), access.timeout, access.how_to_log_in)
     try:
         try:
             await _log_in(client, access)

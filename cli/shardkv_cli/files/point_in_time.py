@@ -207,11 +207,12 @@ def restore_folders(
         refuse_running(manifest)
     done = [one.apply() for one in cuts]
     line = f"{len(manifests)} AOF(s) end at {shown_time(seconds)}. Start the nodes with appendonly yes."
+    print_lines(as_json, *(f"  {one['file']} is kept whole as {Path(one['backup']).name}" for one in done))
     finish(
         "restore",
         "partial" if moved else "done",
         as_json,
-        line + " The originals are kept as *.backup." * bool(done),
+        line,
         at=seconds,
         cut=done,
     )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
@@ -19,7 +20,7 @@ from .examination import Examination
 from .feed import Feed
 from .following import Following, ImportProgress
 from .imported_keys import ImportedKeys, record_path
-from .permit import Permit
+from .permit import Permit, counted
 from .plan import ImportPlan, plan_import, usual_positions
 from .position import InUse, end_position, locked
 from .servers import reach
@@ -63,7 +64,9 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
     plan = planned(path := paths()[0])
     print_lines(options.as_json, *_described(plan, source, to))
     if options.dry_run:
-        run(lambda: predict_refusal(plan, outside, access, _permit(plan, path, replace=options.replace)))
+        permit = _permit(plan, path, replace=options.replace)
+        run(lambda: predict_refusal(plan, outside, access, permit))
+        _warn_of_adopted(permit)
         finish("import", "planned", options.as_json, "Nothing was changed (--dry-run).", keys=plan.total)
         return
     confirmed(_question(plan, source, to, replace=options.replace), yes=options.yes)
@@ -86,7 +89,8 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
             with Display(plan.total, quiet=options.as_json) as display:
                 following = run(go)
         finally:
-            _warn_of_adopted(permit)
+            if permit.imported.is_saved:  # A run that is refused takes nothing over.
+                _warn_of_adopted(permit)
         _conclude(following, source, to, path, options)
 
 
@@ -103,13 +107,13 @@ def _lock_one(paths: Sequence[Path], locks: ExitStack) -> Path:
 
 
 def _warn_of_adopted(permit: Permit) -> None:
-    if permit.adopted and permit.imported.is_saved:
+    if permit.adopted:
         show(
-            f"Warning: the target already had {permit.adopted} key(s) with the source's values. They count as imported "
-            "now, so they change or are deleted when the source changes or deletes them.",
+            f"Warning: the target already has the source's values in {counted(permit.adopted)}. An import takes these "
+            "for its own, so they change or are deleted when the source changes or deletes them.",
             err=True,
         )
-        permit.adopted = 0
+        permit.adopted = set()
 
 
 def _permit(plan: ImportPlan, path: Path, *, replace: bool) -> Permit:
@@ -156,7 +160,7 @@ def _conclude(following: Following, source: Address, to: Address, path: Path, op
 
 def _with_long_timeout(access: Access) -> Access:
     """The same access settings with a longer timeout."""
-    return Access(access.password, access.user, max(access.timeout, ANSWER_SECONDS), access.tls)
+    return dataclasses.replace(access, timeout=max(access.timeout, ANSWER_SECONDS))
 
 
 def _described(plan: ImportPlan, source: Address, to: Address) -> list[str]:

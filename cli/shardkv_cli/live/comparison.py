@@ -138,7 +138,7 @@ class Comparison:
         wanted = {name: values[name] for name, verdict in verdicts.items() if verdict is Verdict.WRITE}
         await refuse_losing_rules(wanted, self._primary, self._target.servers)
         if not self._permit.replace:
-            self._permit.count_adopted(name for name, value in wanted.items() if value and found[name])
+            self._permit.note_adopted(name for name, value in wanted.items() if value and found[name])
         written = await self._target.write(wanted)
         await self._blessings.copy(written, self._primary, self._target)
         for name, there in written.items():

@@ -71,7 +71,7 @@ class Examination:
         for name in values.keys() - equal.keys():
             self._note_difference(name, values[name], found[name], continuity)
         self._is_recognized = self._is_recognized or any(equal.values())
-        self._permit.count_adopted(name for name, there in equal.items() if there is not None)
+        self._permit.note_adopted(name for name, there in equal.items() if there is not None)
         self._permit.imported.note(equal)
         return equal
 

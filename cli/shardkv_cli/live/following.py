@@ -271,7 +271,10 @@ class Following:
         self.warnings += await match_functions(sources, self._access, target.places, target.access, self._permit)
         self.warnings += sorted(self._permit.warnings)
         if kept := sum(gauge.carrier.comparison.scan.kept for gauge in self._gauges):
-            self.warnings.append(f"the target keeps {kept} key(s) that the source lacks and the import has not written")
+            self.warnings.append(
+                f"the target keeps {kept} key(s) that the source lacks, and that somebody else has written or an "
+                "earlier cutover has handed over"
+            )
         self.standing, self.verified = self._sum(), True
 
     async def _hold(self, seconds: float) -> None:

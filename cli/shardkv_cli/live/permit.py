@@ -47,7 +47,8 @@ class Permit:
     sources: set[str] = field(default_factory=set)  #: the same for the source
     has_restarted: bool = False  #: the target has restarted or failed over, and may have lost deletions
     emptied: int = 0  #: how often this run has found that the target has lost all imported keys
-    adopted: int = 0  #: the keys that somebody else has written, and that count as imported because they were equal
+    #: The keys that somebody else has written, and that count as imported because they were equal.
+    adopted: set[Name] = field(default_factory=set)
     warnings: set[str] = field(default_factory=set)
     #: All shards write the same function libraries and search indexes, so they take turns.
     defining: trio.Lock = field(default_factory=trio.Lock)
@@ -85,9 +86,9 @@ class Permit:
         state = self.imported.state(index)
         return state in (State.WRITTEN, State.CHANGING) or (state is State.DELETED and self.has_restarted)
 
-    def count_adopted(self, names: Iterable[Name]) -> None:
+    def note_adopted(self, names: Iterable[Name]) -> None:
         """The target has these keys, which are about to be recorded as imported."""
-        self.adopted += sum(name[0] >= 0 and not self.should_exist(name) for name in names)
+        self.adopted.update(name for name in names if name[0] >= 0 and not self.should_exist(name))
 
     def note_runs(self, runs: set[str]) -> None:
         """The target's primaries have these run ids."""
@@ -109,8 +110,9 @@ def refusal(names: Collection[Name]) -> Failure:
     """The error for the names whose verdict is STOP."""
     return Failure(
         f"the import would undo what somebody else has written or deleted on the target, in {counted(names)}. "
-        "If the application has moved to the target, do not import again. Otherwise --replace makes these the same "
-        "as on the source, and leaves all others alone"
+        "If the application has moved to the target, do not import again. If you have abandoned a cutover, empty "
+        "the target first, or it keeps the keys that the source has deleted since. Otherwise --replace makes these the "
+        "same as on the source, and leaves all others alone"
     )
 
 

@@ -123,7 +123,10 @@ def locked(path: Path) -> FileLock:
         path.parent.mkdir(parents=True, exist_ok=True)
         return FileLock(path)
     except BlockingIOError:
-        raise InUse(f"another import uses {path}: stop it first, or name another file with --position") from None
+        raise InUse(
+            f"another import uses {path}: stop it first. Only an import of another source or target may run beside it, "
+            "with another file in --position"
+        ) from None
     except OSError as error:
         raise _no_place(path, error) from None
 

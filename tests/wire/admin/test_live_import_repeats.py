@@ -218,11 +218,22 @@ def test_a_run_that_ends_waits_a_while_for_the_changes_in_flight(
     assert ask(new, "GET", "counter") == (b"70" if is_answered else b"2")
 
 
-def test_a_warning_counts_the_equal_keys_that_the_import_takes_over(old: Server, new: Server, run: Import) -> None:
+def test_a_warning_names_the_equal_keys_that_the_import_takes_over(old: Server, new: Server, run: Import) -> None:
     send(old, "MSET a 1 b 1 c 1")
     send(new, "MSET a 1 b 1 own 1")
-    assert "already had 2 key(s) with the source's values" in succeeds(run("--wait"))
-    assert "already had" not in succeeds(run("--wait"))
+    for option in ("--dry-run", "--wait"):
+        assert "already has the source's values in 2 key(s): 'a', 'b'" in succeeds(run(option))
+    assert "already has" not in succeeds(run("--wait"))
+
+
+def test_a_missing_password_of_the_source_names_the_options_for_that(old: Server, run: Import) -> None:
+    with old.client() as client:
+        client.must("CONFIG", "SET", "requirepass", "secret")
+        try:
+            assert "--from-password" in fails(run("--wait"))
+            succeeds(run("--wait", "--from-password", "secret"))
+        finally:
+            client.must("CONFIG", "SET", "requirepass", "")
 
 
 def test_a_new_copy_brings_the_definitions_up_to_date(old: Server, new: Server, run: Import) -> None:
