@@ -9,6 +9,7 @@ from shardkv.declaration.flags import Flags
 from shardkv.state.faults import contained, note_memory_error
 
 from ..process.clock import stopwatch, unix_ms
+from ..process.periodic import HAS_WORK, UNTIL_WOKEN, Rest
 from .handshakes import Handshakes
 from .poller import READ, WRITE
 from .resets import Resets
@@ -139,7 +140,8 @@ class Connections:
         interest = 0 if must_wait and not session.is_replica else READ
         if connection.unsent:
             interest |= WRITE
-            self._ask_for_sweep()
+            if not connection.interest & WRITE:
+                self._ask_for_sweep()
         if interest != connection.interest:
             self.writers += bool(interest & WRITE) - bool(connection.interest & WRITE)
             connection.interest = interest
@@ -173,12 +175,19 @@ class Connections:
         self._needs_pass = True
         self.wake_jobs()
 
+    def rest_of_sweep(self) -> Rest:
+        """When ``sweep`` could next find something to do. Only requests make clients larger, and soft limits and the
+        time to linger are whole seconds."""
+        if self._config.timeout or self._resets:
+            return HAS_WORK
+        if self._unswept or self._is_pass_due:
+            return Rest(every=1.0, under_requests=0.0)
+        return Rest(under_requests=0.0) if self._config.maxmemory_clients else UNTIL_WOKEN
+
     @property
-    def needs_sweep(self) -> bool:
-        """Whether ``sweep`` could find something to do."""
+    def _is_pass_due(self) -> bool:
         config = self._config
-        has_limits = config.timeout or config.maxmemory_clients or config.proto_max_bulk_len != self._max_bulk
-        return bool(has_limits or self._needs_pass or self._unswept or self._resets)
+        return bool(self._needs_pass or config.timeout or config.proto_max_bulk_len != self._max_bulk)
 
     def sweep(self) -> None:
         """Close idle clients, and apply soft output limits and changed options."""
@@ -192,7 +201,7 @@ class Connections:
             if session.closed:
                 continue
             connection.parser.max_bulk = self._config.proto_max_bulk_len
-            self._needs_pass |= bool(connection.ended)
+            self._needs_pass |= bool(connection.ended or connection.unsent)
             if connection.ended and stopwatch() - connection.ended > LINGER_SECONDS:
                 self.drop(connection)
             elif timeout and _may_time_out(session) and now - session.last_seen > timeout * 1000:
@@ -203,7 +212,7 @@ class Connections:
 
     def _next_to_sweep(self) -> list[Connection]:
         """The next tenth of the connections: checking ten thousand at once would delay requests."""
-        if not self._unswept and self.needs_sweep:
+        if not self._unswept and (self._is_pass_due or self._config.maxmemory_clients):
             self._needs_pass, self._max_bulk = False, self._config.proto_max_bulk_len
             self._unswept = list(self.by_fd.values())
             self._sweep_size = max(SWEEP_MIN, len(self._unswept) // 10 + 1)

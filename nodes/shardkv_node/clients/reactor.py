@@ -25,7 +25,7 @@ from shardkv.state.session import Session
 
 from ..process.clock import stopwatch, unix_ms
 from ..process.faults import Faults
-from ..process.periodic import scheduler, this_task_is_routine
+from ..process.periodic import HAS_WORK, Rest, scheduler, this_task_is_routine
 from .accepting import Acceptor
 from .connections import UNREAD_MAX, Connections
 from .other_tasks import OtherTasks
@@ -91,7 +91,6 @@ class Reactor:
         self._yield_reasons: dict[str, None] = {}  #: reasons why other tasks must not be kept waiting
         self._sleep: tuple[trio.CancelScope, float | None] | None = None  #: while ``run`` waits, with its deadline
         self._others: OtherTasks | None = None
-        self._commands_at_wake = 0  #: the count of commands when Python code last woke the periodic jobs
         self.rounds = connections.rounds = self._compiled_rounds()
         self._serve = self._serve_round if self.rounds is None else self.rounds.serve
         if engine.config.io_threads > 1:
@@ -240,15 +239,8 @@ class Reactor:
                 others.end()
         return active
 
-    def note_python(self) -> None:
-        """The compiled rounds have run Python code. Unless that was only for the acknowledgements of replicas, which
-        are not counted as commands, it may have given a periodic job work."""
-        if (commands := self._engine.statistics.stats.commands) != self._commands_at_wake:
-            self._commands_at_wake = commands
-            self._connections.wake_jobs()
-
-    def note_load(self) -> None:
-        """The compiled rounds have received much, or have held a reply for long."""
+    def wake_jobs(self) -> None:
+        """The compiled rounds have run Python code, have received much, or have held a reply for long."""
         self._connections.wake_jobs()
 
     def seconds_to_deadline(self) -> float:
@@ -349,13 +341,13 @@ class Reactor:
         self.flush_woken()
 
     def sweep(self) -> None:
-        """Check listeners and connections. Call it ten times a second while ``needs_sweep``."""
+        """Check listeners and connections. Call it ten times a second, except for ``rest_of_sweep``."""
         self.reception.look()
         self._connections.sweep()
 
-    def needs_sweep(self) -> bool:
-        """Whether ``sweep`` could find something to do."""
-        return self.reception.is_waiting or self._connections.needs_sweep
+    def rest_of_sweep(self) -> Rest:
+        """When ``sweep`` could next find something to do."""
+        return HAS_WORK if self.reception.is_waiting else self._connections.rest_of_sweep()
 
     def flush_woken(self) -> None:
         """Send what was queued from outside the loop (timers, the bus). Inside a command this is left to the end of

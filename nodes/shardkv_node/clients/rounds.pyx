@@ -78,6 +78,7 @@ assert ROUND == ROUND_MAX
 
 cdef double JOBS_SECONDS = 0.0001  #: ``serve_waiting`` looks for requests when periodic jobs have taken this long.
 cdef double SLOW_ROUND_SECONDS = 0.001  #: After such a round it does not, or slow requests would hold up the jobs.
+cdef double TURN_SECONDS = 0.05  #: ``serve`` calls the reactor's ``on_turn`` this often.
 cdef double LONG_HOLD_SECONDS = 0.05  #: A reply that waits so long for replicas wakes the periodic jobs.
 
 cdef BoolField ON_FAST_PATH = bool_field(Session, b"on_fast_path", b"bool")
@@ -207,6 +208,7 @@ cdef class Rounds(ClientTable):
         cdef epoll_event[ROUND] events
         cdef int ready, timeout
         cdef double spare, began, now = clock_seconds(CLOCK_BOOTTIME)
+        cdef double turned_at = now
         cdef long long commands = field_int(<PyObject *>self.stats, COMMANDS)
         self.tasks_have_io = False
         self.tasks_due = 0
@@ -234,6 +236,9 @@ cdef class Rounds(ClientTable):
                 self.run_round(events, ready)
                 wait, now = self.wait, clock_seconds(CLOCK_BOOTTIME)
                 self.round_seconds = now - began
+                if now > turned_at + TURN_SECONDS:
+                    turned_at = now
+                    self.reactor.on_turn()
                 if PyDict_GET_SIZE(<PyObject *>self.postponed):
                     return True
                 if self.ends_after_request and field_int(<PyObject *>self.stats, COMMANDS) != commands:
@@ -242,7 +247,7 @@ cdef class Rounds(ClientTable):
             self.flush_stats()
             self.report_python()
             if self.received > BUSY_INPUT:
-                self.reactor.note_load()
+                self.reactor.wake_jobs()
             self.served_at = clock_seconds(CLOCK_BOOTTIME)
 
     def serve_waiting(self):
@@ -280,7 +285,7 @@ cdef class Rounds(ClientTable):
     cdef inline int report_python(self) except -1:
         if self.fast_path.called_python:
             self.fast_path.called_python, self.tasks_due = False, 0
-            self.reactor.note_python()
+            self.reactor.wake_jobs()
         return 0
 
     cdef inline double report_long_hold(self, double now) except? -1:
@@ -291,7 +296,7 @@ cdef class Rounds(ClientTable):
         if now < made + LONG_HOLD_SECONDS:
             return made + LONG_HOLD_SECONDS
         self.reported_hold, self.tasks_due = made, 0
-        self.reactor.note_load()
+        self.reactor.wake_jobs()
         return INFINITY
 
     cdef int flush_stats(self) except -1:
@@ -335,7 +340,9 @@ cdef class Rounds(ClientTable):
                 if events[i].events == EPOLLIN and read_acks(self, fd):
                     continue
             self.run_batch()
-            if fd != self.primary_fd or events[i].events != EPOLLIN or not read_primary(self):
+            if fd < self.capacity and self.is_replica(self.clients[fd].session):
+                self.handle_replica(fd, events[i].events)
+            elif fd != self.primary_fd or events[i].events != EPOLLIN or not read_primary(self):
                 self.handle(fd, events[i].events)
         self.run_batch()
         if from_threads:
@@ -346,6 +353,16 @@ cdef class Rounds(ClientTable):
         """Leave a descriptor to the reactor."""
         self.fast_path.called_python = True
         self.reactor.handle(fd, bits)
+        return 0
+
+    cdef inline bint is_replica(self, PyObject *session) noexcept:
+        return session != NULL and field_bool(session, IS_REPLICA)
+
+    cdef int handle_replica(self, int fd, int bits) except -1:
+        """The same, without waking the periodic jobs, because a replica sends an acknowledgement each second."""
+        cdef bint had_called = self.fast_path.called_python
+        self.handle(fd, bits)
+        self.fast_path.called_python, self.tasks_due = had_called, 0
         return 0
 
     cdef int end_round(self) except -1:

@@ -210,9 +210,14 @@ class Snapshots:
             return UNTIL_WOKEN
         if state.scheduled or (self._config.save and not state.ok):
             return HAS_WORK
+        if not self._config.save:
+            return UNTIL_WOKEN
         left = [state.last_save + seconds + 1 - clock.unix_ms() / 1000 for seconds, _ in self._config.save]
         soonest = min((seconds for seconds in left if seconds > 0), default=inf)
-        return Rest(soonest, under_requests=0.0 if min(left, default=inf) <= 0 else inf)
+        if self._engine.keys.databases.changes == state.saved_changes:
+            return Rest(soonest, under_requests=0.0 if min(left) <= 0 else 1.0)
+        # The period notices a step of the wall clock.
+        return Rest(soonest, every=1.0, under_requests=0.0 if min(left) <= 0 else inf)
 
     def _look(self) -> None:
         if self._children.running is not None:

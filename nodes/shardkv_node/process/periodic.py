@@ -292,4 +292,4 @@ async def pass_slowly() -> None:
     """The safety net for a job that no event has woken. In tests it finds such a job, and does not hide it."""
     if os.environ.get(CHECK_VARIABLE):
         await repeat(_CHECK_SECONDS, scheduler().check_rests, each_interval(0.0))
-    await repeat(SLOW_PASS_SECONDS, wake_jobs, each_interval(SLOW_PASS_SECONDS))
+    await repeat(SLOW_PASS_SECONDS, wake_jobs)

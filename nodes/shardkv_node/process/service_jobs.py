@@ -45,9 +45,10 @@ class ServiceJobs:
         engine = self._engine
         this_task_is_routine()
         while True:
-            was_asked, self._work = self._work.is_set(), trio.Event()
+            self._work = trio.Event()
+            changes = engine.keys.databases.changes
             more = self._slice()
-            if was_asked or more:
+            if more or engine.keys.databases.changes != changes:
                 wake_jobs()
             reactor.flush_woken()
             reactor.keep_yielding("services", more)

@@ -16,7 +16,7 @@ from ..clients.reactor import Reactor
 from ..disk.saving_child import Children
 from ..platforms import release_free_memory, resident_bytes
 from . import clock
-from .periodic import SLOW_PASS_SECONDS, UNTIL_WOKEN, Rest, poll, repeat, wake_jobs, while_true
+from .periodic import HAS_WORK, SLOW_PASS_SECONDS, UNTIL_WOKEN, Rest, poll, repeat, wake_jobs, while_true
 
 #: The interval of tasks that run ten times a second.
 BEAT_SECONDS: Final = 0.1
@@ -46,9 +46,13 @@ async def expire_keys(engine: Engine, reactor: Reactor) -> None:
     def needs_another_pace() -> bool:
         return (engine.keys.expiring.has_work and step()) or engine.config.hz != hz
 
+    def rest() -> Rest:
+        expiring = engine.keys.expiring
+        return HAS_WORK if expiring.has_deadlines else Rest(every=1.0) if expiring.has_work else UNTIL_WOKEN
+
     while True:
         hz: int = engine.config.hz
-        await poll(1 / hz, needs_another_pace, while_true(lambda: engine.keys.expiring.has_work))
+        await poll(1 / hz, needs_another_pace, rest)
         more = True
         while more:
             share = EXPIRE_SHARE + 0.02 * (engine.config.active_expire_effort - 1)
@@ -129,7 +133,7 @@ async def count_key_sizes(engine: Engine) -> None:
 
 async def sweep_clients(reactor: Reactor) -> None:
     """Idle clients and output limits, ten times a second while there are any to check."""
-    await repeat(BEAT_SECONDS, reactor.sweep, while_true(reactor.needs_sweep))
+    await repeat(BEAT_SECONDS, reactor.sweep, reactor.rest_of_sweep)
 
 
 async def watch_memory(engine: Engine, reactor: Reactor) -> None:

@@ -176,10 +176,14 @@ class Expiring:
     @property
     def has_work(self) -> bool:
         """Whether ``step`` could find anything to do."""
-        opened = self._databases.opened
-        if self.remembered or any(each.extended for each in opened):
-            return True
-        return not self._readiness.is_replica and any(each.expiring or each.hash_times for each in opened)
+        return self.has_deadlines or any(each.extended for each in self._databases.opened)
+
+    @property
+    def has_deadlines(self) -> bool:
+        """Whether this node has keys or fields that it must expire itself."""
+        if self._readiness.is_replica:
+            return bool(self.remembered)
+        return any(each.expiring or each.hash_times for each in self._databases.opened)
 
     def step(self, now: int, budget_seconds: float) -> bool:
         """One bounded step over all databases (``now`` in Unix milliseconds). True if there is more to do at once."""

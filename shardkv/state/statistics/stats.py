@@ -41,6 +41,10 @@ class Rate:
         self._sampled_at = now
         self._value = value
 
+    def is_outdated(self, now: float) -> bool:
+        """Whether samples have been taken, and the next one is overdue."""
+        return 0 < self._sampled_at < now - 2 * SAMPLE_SECONDS
+
     @property
     def per_second(self) -> float:
         """The mean of the samples."""

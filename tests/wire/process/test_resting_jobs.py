@@ -78,3 +78,25 @@ def test_a_write_is_synced_after_a_pause_and_just_after_an_fsync():
             before = node.log.count("an fsync has ended")
             client.must("SET", "k", 1)
             wait_for(lambda before=before: node.log.count("an fsync has ended") > before)
+
+
+def test_the_write_of_a_request_that_blocks_is_synced():
+    node = Node(appendonly="yes", save="")
+    node.program = (sys.executable, "-c", LOGGING_FSYNCS)
+    with node, node.client() as client:
+        client.must("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
+        client.must("WAITAOF", 1, 0, 0)
+        let_jobs_rest()
+        before = node.log.count("an fsync has ended")
+        client.send("XREADGROUP", "GROUP", "g", "new", "BLOCK", 0, "STREAMS", "s", ">")
+        wait_for(lambda: node.log.count("an fsync has ended") > before)
+
+
+def test_a_request_is_noticed_although_resetstat_has_set_the_count_of_commands_back(start_node):
+    node = start_node(notify_keyspace_events="Ex")
+    with node.client() as client, node.client() as listener:
+        listener.must("SUBSCRIBE", "__keyevent@0__:expired")
+        for _ in range(3):
+            client.pipeline([("CONFIG", "RESETSTAT"), ("SET", "k", 1, "PX", 1)])
+            assert listener.read()[2] == b"k"
+            let_jobs_rest()

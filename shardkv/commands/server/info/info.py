@@ -108,6 +108,8 @@ _DENIALS: Final = {
 
 def _stats(ctx: Context, facts: Facts) -> Fields:
     stats = ctx.statistics.stats
+    if stats.commands_rate.is_outdated(now := ctx.time.stopwatch()):  # A quiet node takes few samples.
+        stats.sample(now)
     exceeded, exceeded_now = ctx.keys.memory.exceeded_ms
     channels = ctx.observers.messages.channels
     table = ctx.observers.messages.tracking
