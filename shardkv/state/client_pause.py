@@ -75,9 +75,14 @@ class Pause:
         return not self.writes_only or scripts.may_write(session, command, words)
 
     @property
+    def is_for_failover(self) -> bool:
+        """Whether writes wait because another node takes over."""
+        return Reason.FAILOVER in self._ends or Reason.DEMOTION in self._ends
+
+    @property
     def event(self) -> str:
         """The latency event of a request that is postponed now. CLIENT PAUSE and a shutdown have none, as in Redis."""
-        if Reason.FAILOVER in self._ends or Reason.DEMOTION in self._ends:
+        if self.is_for_failover:
             return HANDOVER_WAIT
         return QUORUM_WAIT if Reason.REPLICAS in self._ends else ""
 

@@ -98,3 +98,18 @@ def test_all_nodes_take_a_stopping_node_without_slots_off_their_maps_until_it_re
     shards.restart("n5")
     shards.wait(0.5)
     assert off_the_maps() == {frozenset()}
+
+
+@pytest.mark.parametrize(("stopping", "other"), [("n3", "n6"), ("n6", "n3")])
+@pytest.mark.parametrize("seconds_before", [0, 0.1])
+def test_a_replica_that_is_about_to_stop_is_passed_over(shards: Cluster, stopping, other, seconds_before) -> None:
+    shards.order(stopping, AnnounceStop())
+    shards.wait(seconds_before)
+    resign(shards, "n0")
+    assert shards.view(other).me.slots
+
+
+def test_it_does_not_wait_if_all_its_replicas_are_about_to_stop(pairs: Cluster) -> None:
+    pairs.order("n3", AnnounceStop())
+    pairs.wait(0.1)
+    assert resign(pairs, "n0") == 0

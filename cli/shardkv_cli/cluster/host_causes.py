@@ -53,6 +53,9 @@ def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
         causes.append(Cause([text], _advice_for_disks(seen, faulty), symptoms(_OUTAGE)))
     if lost:
         causes.append(Cause([_describe_loss(seen, lost)], _advice_for_loss(seen, lost), symptoms(_OUTAGE)))
+    if stopping := [node for node in seen.nodes if node.is_stopping]:
+        advice = ["if this is a restart, wait:", waiting_command(seen.asked)]
+        causes.append(Cause([f"a shutdown has begun on {_named(seen, stopping)}."], advice, symptoms(_OUTAGE)))
     unheard = cut_off_nodes(seen)
     if reset := list(filter(seen.was_reset, unheard)):
         text = f"{_named(seen, reset)} got CLUSTER RESET, and the other nodes still list it."
@@ -88,7 +91,8 @@ def cut_off_nodes(seen: Survey) -> list[NodeReport]:
     """The nodes that answer this tool, but not most voters."""
     voters = voters_of(seen)
     votes = Counter(line.id for voter in voters for line in voter.view or () if line.is_failing)
-    return [node for node in seen.nodes if node.failure is None and 2 * votes[node.line.id] > len(voters)]
+    running = (node for node in seen.nodes if node.failure is None and not node.is_stopping)
+    return [node for node in running if 2 * votes[node.line.id] > len(voters)]
 
 
 def _not_reinstalled(seen: Survey, lost: Sequence[NodeReport]) -> list[NodeReport]:

@@ -68,6 +68,8 @@ def for_lost_node(seen: Survey, node: NodeReport) -> Advice:
     """What to do about a node that does not answer, or that its peers count as failed."""
     if node.has_disk_fault:
         return _for_refusal(seen, node)
+    if node.is_stopping:
+        return _wait(seen, f"{node.address} is shutting down. Start it again when it has stopped.")
     if node.failure is None or "handshake" in node.line.flags:
         return _wait(seen, f"The other nodes must reach the bus port {node.line.bus_port} of {node.address}.")
     if running := [each for each in (node, *absent_nodes(seen)) if verdict_on(seen, each) is Verdict.MAY_RUN]:

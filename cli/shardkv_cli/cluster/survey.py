@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from enum import Enum, auto
 
 from shardkv.cluster.failover.position import Position
-from shardkv.cluster.phases import ReasonCode
+from shardkv.cluster.phases import Phase, ReasonCode
 from shardkv.errors import ReplyError
 
 from ..access import Access
@@ -143,6 +143,11 @@ class NodeReport:
         if self.has_disk_fault:
             return self.not_ready
         return "it has reached its maxmemory, and cannot evict keys" if self.is_full else ""
+
+    @property
+    def is_stopping(self) -> bool:
+        """Whether it is shutting down in good order. Its peers show it as failed meanwhile."""
+        return self.phase == Phase.STOPPING.value
 
     @property
     def has_copy(self) -> bool:

@@ -4,7 +4,8 @@ Each such sync gets a folder in ``replaced-data``, which is named by the time in
 take space only once the node has written new ones. They are a last resort, and no error with them stops a sync.
 
 A node that has moved to another shard keeps its files too, in case that was a mistake. If its former shard does not
-need them, their folder gets an empty file named ``surplus``, and nothing warns of them.
+need them, their folder gets a file named ``surplus`` with that shard's ID, and nothing warns of them while the shard is
+up.
 """
 
 from __future__ import annotations
@@ -40,25 +41,28 @@ class ReplacedData:
         self._config = config
         self._log = log
         self.folders: dict[Path, float] = {}  #: when each was made, the oldest first
-        self.reported: list[Path] = []  #: those that are not surplus
+        self.surplus: dict[Path, str] = {}  #: those that their shard did not need, with its ID
         self._free_bytes = 0  #: at the last look
         self._freed_at = 0.0
         with suppress(OSError):
             for folder in sorted(self._home.iterdir()):
                 with suppress(ValueError):
                     self.folders[folder] = datetime.strptime(folder.name, _NAME_FORMAT).timestamp()
-        self.reported += [folder for folder in self.folders if not os.path.exists(folder / _SURPLUS)]
+        for folder in self.folders:
+            with suppress(OSError):
+                self.surplus[folder] = (folder / _SURPLUS).read_text("ascii", "replace").strip()
 
     @property
     def _home(self) -> Path:
         return Path(self._config.dir, FOLDER).absolute()
 
-    def keep(self, files: Sequence[Path], now: float, unsaved_changes: int = 0, *, is_surplus: bool = False) -> None:
-        """Link these files into a new folder. They lack the node's latest ``unsaved_changes``."""
+    def keep(self, files: Sequence[Path], now: float, unsaved_changes: int = 0, *, surplus_of: str = "") -> None:
+        """Link these files into a new folder. They lack the node's latest ``unsaved_changes``. ``surplus_of``: the
+        shard to which they belong, if that does not need them."""
         if not (seconds := self._config.cluster_replaced_data_ttl):
             return
         if not files:
-            if not is_surplus:
+            if not surplus_of:
                 self._log("warning", f"{_MAY_BE_LOST} This node has no AOF or snapshot, so they cannot be kept.")
             return
         folder = self._home / datetime.fromtimestamp(now, UTC).strftime(_NAME_FORMAT.replace("%z", "Z"))
@@ -66,8 +70,8 @@ class ReplacedData:
             folder.mkdir(parents=True)
             for file in files:
                 os.link(file.resolve(), folder / file.name)
-            if is_surplus:
-                (folder / _SURPLUS).touch()
+            if surplus_of:
+                (folder / _SURPLUS).write_text(f"{surplus_of}\n")
         except OSError as error:
             self._log("warning", f"The data that this full sync replaces cannot be kept in {folder}: {error.strerror}")
             if not isinstance(error, FileExistsError):
@@ -75,10 +79,10 @@ class ReplacedData:
             return
         self.folders[folder] = now
         start_thread(partial(_sync_with_parents, folder))
-        if is_surplus:
+        if surplus_of:
+            self.surplus[folder] = surplus_of
             self._log("notice", f"The files of this node's former shard are kept in {folder} for {seconds} seconds.")
             return
-        self.reported.append(folder)
         kept = f"The last snapshot, which lacks {unsaved_changes} later changes, is" if unsaved_changes else "They are"
         self._log("warning", f"{_MAY_BE_LOST} {kept} kept in {folder} for {seconds} seconds.")
 
@@ -106,8 +110,7 @@ class ReplacedData:
 
     def _forget(self, folder: Path) -> None:
         del self.folders[folder]
-        if folder in self.reported:
-            self.reported.remove(folder)
+        self.surplus.pop(folder, None)
 
     def _drop(self, folder: Path, level: str, reason: str) -> None:
         self._forget(folder)

@@ -34,7 +34,14 @@ class Retention:
         self._append_only = append_only
         self._replaced = ReplacedData(engine.config, log)
         self._has_kept = trio.Event()
-        engine.replication.replaced_data = self._replaced.reported
+        engine.replication.replaced_data = self._needed_folders
+
+    def _needed_folders(self) -> list[Path]:
+        """A surplus folder may have the only copy of its keys once its shard is down."""
+        cluster, surplus = self._engine.sharding.cluster, self._replaced.surplus
+        nodes = cluster.view.nodes.values() if cluster is not None and surplus else ()
+        down = {node.shard_id for node in nodes if node.slots and node.failing}
+        return [folder for folder in self._replaced.folders if folder not in surplus or surplus[folder] in down]
 
     def before_full_sync(self, remarks: Mapping[bytes, bytes]) -> None:
         """A snapshot with these AUX fields is about to replace the data."""
@@ -47,9 +54,9 @@ class Retention:
             snapshot = Path(engine.config.dir, engine.config.dbfilename)
             files = [snapshot] * os.path.isfile(snapshot)
             unsaved = engine.keys.databases.changes - engine.readiness.snapshots.saved_changes
-        cluster = engine.sharding.cluster
-        is_surplus = cluster is not None and cluster.machine.is_surplus(engine.sharding.slot_state)
-        self._replaced.keep(files, clock.unix_ms() / 1000, unsaved, is_surplus=is_surplus)
+        cluster, state = engine.sharding.cluster, engine.sharding.slot_state
+        shard = state.shard if cluster is not None and state is not None and cluster.machine.is_surplus(state) else ""
+        self._replaced.keep(files, clock.unix_ms() / 1000, unsaved, surplus_of=shard)
         self._has_kept.set()
 
     def _is_contained_in(self, remarks: Mapping[bytes, bytes]) -> bool:

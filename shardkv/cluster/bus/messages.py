@@ -35,8 +35,8 @@ DISCOVERED: Final = 32
 UNCONFIRMED: Final = 64
 """Header.mflags: the sender is a primary that another node may have replaced (``confirmation.py``)."""
 STOPPING: Final = 128
-"""Header.mflags: the sender is about to stop, so clients should take it off their slot maps (``describe.py``). No rule
-of the cluster depends on it, and versions before 0.11.0 ignore it."""
+"""Header.mflags: the sender is about to stop, so clients should take it off their slot maps (``describe.py``), and its
+primary should ask another replica to take over. Versions before 0.11.0 ignore it."""
 
 
 @dataclass(frozen=True, slots=True)

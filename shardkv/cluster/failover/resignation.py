@@ -127,7 +127,7 @@ def _candidates(core: Core) -> list[Peer]:
     peers = (core.peers[node.id] for node in replicas)
     noted = guarding_set(core)
     return sorted(
-        (peer for peer in peers if peer.links.is_up),
+        (peer for peer in peers if peer.links.is_up and not peer.announced.is_stopping),
         key=lambda peer: (noted is not None and not noted.names(peer.id), -peer.announced.offset, peer.id),
     )
 
@@ -166,7 +166,7 @@ def receive_leave(core: Core, replica: Peer) -> None:
 def receive_resignation(core: Core, primary: Peer) -> None:
     """Begin a manual failover, if this replica follows the primary's stream and may be elected."""
     view = core.view
-    willing = not view.me.flags & NOFAILOVER and core.manual.until is None and not core.data.disk_fault
+    willing = core.manual.until is None and not (view.me.flags & NOFAILOVER or core.data.disk_fault or core.is_stopping)
     reachable = primary.links.outbound is not None and not view.nodes[primary.id].flags & FAIL
     if willing and reachable and core.as_replica.staleness.linked and (is_member(core) or is_standby(core)):
         core.log("notice", f"Primary {primary.id} is stopping or cannot write: taking over.")

@@ -4,9 +4,9 @@ A cluster client learns of a change only when it reads the slot map, and some do
 it would dial a closed port. So a node that is in use has all nodes take it off their slot maps, and redirects the
 requests that still arrive, including the reads of READONLY clients.
 
-A node is *in use* while clients send requests with keys, or PUBLISH, to its own ports. Monitoring, probes, other nodes
-and ``shardkv-admin`` do not count. Nor do idle subscribers and the clients of the endpoint ports, because nothing
-but a closed connection makes them move.
+A node is *in use* while clients send requests with keys, or PUBLISH, to its own ports. The last request of each
+connection tells that. Monitoring, probes, other nodes and ``shardkv-admin`` do not count. Nor do idle subscribers and
+the clients of the endpoint ports, because nothing but a closed connection makes them move.
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ from ..statistics.stats import Stats
 #: A node is no longer in use after this many milliseconds without a request.
 QUIET_MS: Final = 2000
 #: The commands that count as use although they have no keys.
-_WITHOUT_KEYS: Final = frozenset({"exec", "publish"})
+_WITHOUT_KEYS: Final = frozenset({"exec", "multi", "publish", "wait", "waitaof"})
 
 
 class Departure:
-    """Watches the use of a node during one shutdown. Times are Unix milliseconds."""
+    """Watches the use of a node. Times are Unix milliseconds."""
 
     def __init__(
         self, stats: Stats, sessions: Sessions, waiting: BlockedClients, commands: Commands, sharding: Sharding
@@ -44,13 +44,18 @@ class Departure:
 
     def begin(self) -> None:
         """A shutdown begins."""
-        self._redirections, self._used_at = self._stats.errors.get("MOVED", 0), 0
+        self._redirections = self._stats.errors.get("MOVED", 0)
+
+    def note_closed(self, session: Session) -> None:
+        """A client has disconnected. Some applications open a connection for each request."""
+        if self._sharding.cluster is not None and self._uses(session):
+            self._used_at = max(self._used_at, session.last_seen)
 
     def watch(self, now: int) -> bool:
         """Return whether the node is in use. If it is, send its clients elsewhere."""
         if self._sharding.cluster is None:
             return False
-        # The counter also shows the clients that have disconnected since the last look.
+        # The counter also shows the clients that have sent another request since their redirection.
         before, self._redirections = self._redirections, self._stats.errors.get("MOVED", 0)
         used = (
             now if session.held else session.last_seen for session in self._sessions.values() if self._uses(session)
@@ -72,15 +77,19 @@ class Departure:
     def can_redirect(self) -> bool:
         """Whether other nodes serve all slots."""
         cluster = self._sharding.cluster
-        return cluster is not None and not cluster.view.me.slots and not self.is_cluster_down
+        return cluster is not None and not cluster.view.me.slots and not self.has_nowhere_to_redirect
 
     @property
-    def is_cluster_down(self) -> bool:
+    def has_nowhere_to_redirect(self) -> bool:
         """Whether clients have nowhere to go. A node that has been removed remembers its cluster. One that has just
-        been elected does not serve yet, and could not hand over yet either."""
+        been elected does not serve yet, and could not hand over yet either. A replica whose primary has exited does
+        not stay to be elected, since the whole cluster may be stopping."""
         cluster = self._sharding.cluster
         if cluster is None or cluster.view.me.slots:
             return False
+        primary = cluster.machine.liveness().get(cluster.view.me.primary or "")
+        if primary is not None and not primary.connected:
+            return True
         return cluster.view.state != "ok" and self._sharding.former_view is None
 
     def cancel(self) -> None:

@@ -75,6 +75,14 @@ class QuorumAcks:
         self.recent.begin(offset)
         self.apply_order(self.order)
 
+    def step_down(self, offset: int) -> None:
+        """``begin`` for a node that becomes a replica. If all its writes were safe, so are the replies that it has made
+        and not sent yet, and their clients need not be disconnected."""
+        were_safe = self.safe >= self.written
+        self.begin(offset)
+        for known in self._awaited if were_safe else ():
+            known.offset = offset
+
     def wrote(self, offset: int, data: bytes) -> None:
         """Record a piece of the stream whose last write ends at this offset."""
         self.written = offset

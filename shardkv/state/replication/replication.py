@@ -6,7 +6,7 @@ Sockets, files and forks belong to the ``Transport``. An embedded engine has non
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import PurePath
 from typing import TYPE_CHECKING, Final
 
@@ -102,7 +102,8 @@ class Replication:
         self.is_replacing = False  #: a full sync has discarded the last copy, and has not brought a new one
         self.sync_refusal = ""  #: why this replica has refused the last snapshot of its primary
         self.is_resync_ordered = False  #: CLUSTER RESYNC has overruled that refusal, until this primary's data arrive
-        self.replaced_data: Collection[PurePath] = ()  #: the folders with the files from before a full sync
+        #: Returns the folders with files from before a full sync that the operator may need.
+        self.replaced_data: Callable[[], Iterable[PurePath]] = tuple
         #: by client of this replica: the name of its comparison, and the answers that it has yet to fetch
         self.comparisons: dict[Session, tuple[bytes, list[bytes]]] = {}
         self.failover = Failover(
@@ -133,7 +134,8 @@ class Replication:
             self.downstream.share(data)
 
     def gone(self, session: Session) -> None:
-        """Clean up after a disconnected client that was a replica, was blocked in WAIT, or compared copies."""
+        """Clean up after a disconnected client, which may have been a replica, blocked in WAIT, or comparing copies."""
+        self.stopping.note_closed(session)
         self.acks.forget(session)
         self.comparisons.pop(session, None)
         replica = session.replica
@@ -194,7 +196,7 @@ class Replication:
         self._readiness.set_replica(True)
         self._remember(self.address)
         self.downstream.listen()
-        self.quorum_acks.begin(self.history.offset)
+        self.quorum_acks.step_down(self.history.offset)
         self._waiting.end_all(_FORCED, None if self._sharding.cluster is not None else redirection((host, port)))
         self.acks.forget_all()
         if self.feed_in is None:
@@ -395,6 +397,11 @@ class Replication:
 
     # ---- time
 
+    @property
+    def _is_quiet(self) -> bool:
+        """Whether it sends no PING. One that the successor of a failover lacks costs the other nodes a full sync."""
+        return self.address is not None or self.failover.waiting or self._readiness.pausing.is_for_failover
+
     def seconds_to_tick(self) -> float:
         """For how long ``tick`` has nothing to do, unless a command or an event comes."""
         is_changing = self.failover.active or self.stopping.waiting or (self.is_replica and not self.linked)
@@ -402,16 +409,17 @@ class Replication:
         if is_changing or lacks_replicas or self.acks.has_waits:
             return 0.0
         has_backlog = self.history.backlog is not None and self.address is None
-        due = self.primary.next_due(self.downstream.rules(), quiet=self.address is not None, has_backlog=has_backlog)
+        due = self.primary.next_due(self.downstream.rules(), quiet=self._is_quiet, has_backlog=has_backlog)
         # A deadline that has just passed is no sign of a missed event.
         return due and max(due - self._time.now, 1) / 1000
 
     def tick(self) -> None:
         """Do what is due. Call it ten times a second, except for a pause of ``seconds_to_tick``."""
         self.flush()
-        quiet = self.failover.waiting or self.address is not None
         has_backlog = self.history.backlog is not None and self.address is None
-        for due in self.primary.due(self._time.now, self.downstream.rules(), quiet=quiet, has_backlog=has_backlog):
+        for due in self.primary.due(
+            self._time.now, self.downstream.rules(), quiet=self._is_quiet, has_backlog=has_backlog
+        ):
             match due:
                 case Ping():
                     self.downstream.feed_raw(PING)

@@ -71,6 +71,7 @@ class Stopping:
     ) -> None:
         self._sharding = sharding
         self._departure = departure
+        self.note_closed = departure.note_closed
         self._waits_for_clients = True  #: False once that wait is over or unwanted
         self._after_clients: _Request | None = None  #: This shutdown waits for its clients to move.
         self._failover: _Request | None = None  #: This shutdown waits for a successor.
@@ -191,7 +192,7 @@ class Stopping:
 
     def _check_clients(self, request: _Request) -> None:
         is_in_use = self._is_in_use()
-        if is_in_use and self.left and not self._departure.is_cluster_down:
+        if is_in_use and self.left and not self._departure.has_nowhere_to_redirect:
             return
         if is_in_use:
             self._log("notice", "Shutting down although clients still send requests.")

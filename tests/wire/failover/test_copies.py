@@ -140,6 +140,21 @@ def test_the_writes_that_a_failover_has_lost_are_kept_for_the_configured_time(cl
     wait_for(lambda: not kept_folders(primary), 30)
 
 
+def test_check_names_the_files_of_a_moved_replica_only_while_its_former_shard_is_down(cluster_nodes):
+    nodes = cluster_nodes(4, **OPTIONS | {"durability": "local", "min_replicas_to_write": 0})
+    left, other, _, moved = nodes
+    admin("create-cluster", *map(place, nodes[:3]), "--replicas", 0, "--yes")
+    admin("add-node", place(moved), place(other), "--replica-of", place(left), "--yes")
+    ask(left, "SET", "b", 1)
+    wait_for(lambda: ask(moved, "DBSIZE") == 1 and b"aof_rewrites:1" in ask(moved, "INFO"), 60)
+    wait_for(lambda: b"aof_rewrite_in_progress:0" in ask(moved, "INFO"), 60)
+    ask(moved, "CLUSTER", "REPLICATE", ask(other, "CLUSTER", "MYID"))
+    [folder] = wait_for(lambda: ask(moved, "DBSIZE") == 0 and kept_folders(moved), 60)
+    assert folder.name not in run_admin("check", place(other)).stdout
+    left.kill()
+    wait_for(lambda: folder.name in run_admin("check", place(other)).stdout, 60)
+
+
 def test_a_replica_that_has_only_fallen_behind_keeps_nothing(cluster_nodes):
     primary, successor, replica = nodes = cluster_nodes(3, **OPTIONS, repl_backlog_size=16384)
     create(nodes)

@@ -106,6 +106,31 @@ def test_a_publisher_counts_as_use(pair) -> None:
         stop_until_it_redirects(replica)
 
 
+@pytest.mark.parametrize("last", [("MULTI",), ("WAIT", 0, 0), ("WAITAOF", 0, 0, 0)])
+def test_a_client_whose_last_request_has_no_key_counts_as_use(pair, last) -> None:
+    _, replica = pair
+    with in_use(replica) as client:
+        client(*last)
+        stop_until_it_redirects(replica)
+
+
+def test_a_client_that_has_disconnected_counts_as_use(pair) -> None:
+    _, replica = pair
+    with in_use(replica):
+        pass
+    wait_for(lambda: b"connected_clients:2" in ask(replica, "INFO", "clients"), 60)  # its primary, and this one
+    stop_until_it_redirects(replica)
+
+
+def test_check_says_that_it_is_stopping(pair) -> None:
+    primary, replica = pair
+    with in_use(replica):
+        stop_until_it_redirects(replica)
+        wait_for(lambda: listed(primary) == {primary.port}, 60)
+        said = run_admin("check", place(primary)).stdout
+    assert ("a shutdown has begun" in said, "network" in said) == (True, False), said
+
+
 def test_monitoring_subscribers_the_tool_and_the_endpoint_port_hold_no_node_up(pair) -> None:
     _, replica = pair
     for node in pair:
@@ -172,12 +197,20 @@ def test_a_node_that_is_elected_meanwhile_hands_over_again(pair) -> None:
     assert "Asking a replica to take over" in replica.log
 
 
-def test_it_stops_waiting_when_the_cluster_is_down(pair) -> None:
+def test_it_stops_waiting_when_its_primary_has_exited(pair) -> None:
     primary, replica = pair
     with in_use(replica):
         stop_until_it_redirects(replica)
         primary.kill()
-        ask(replica, "CONFIG", "SET", "cluster-node-timeout", 500)
+        assert replica.process.wait(60) == 0
+
+
+def test_it_stops_waiting_when_the_cluster_is_down(pair) -> None:
+    primary, replica = pair
+    with in_use(replica):
+        stop_until_it_redirects(replica)
+        ask(primary, "CLUSTER", "DELSLOTS", 0)
+        ask(replica, "CLUSTER", "DELSLOTS", 0)
         assert replica.process.wait(60) == 0
 
 

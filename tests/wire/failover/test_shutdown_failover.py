@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import signal
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from itertools import count
@@ -81,3 +82,20 @@ def test_a_standalone_node_refuses_the_command_and_ignores_the_option(start_node
         assert client("SHUTDOWN", "FAILOVER") == Refusal("ERR SHUTDOWN FAILOVER is only supported in cluster mode.")
         assert client("SHUTDOWN", "ABORT", "FAILOVER") == Refusal("ERR syntax error")
     assert node.terminate() == 0
+
+
+@pytest.mark.extended
+def test_a_primary_that_has_paused_for_a_failover_sends_no_ping(cluster_nodes) -> None:
+    """The successor might not get it, and the other nodes would then need a full sync."""
+    primary, replica = shard(cluster_nodes, 2, repl_ping_replica_period=1, cluster_manual_failover_timeout=600_000)
+    with primary.client() as owner, replica.client() as heir:
+        wait_for(lambda: replication(heir)["master_link_status"] == "up", 60)
+        heir.must("CLIENT", "PAUSE", 600_000, "WRITE")  # It cannot catch up.
+        owner.must("SET", "count", 1)
+        heir.must("CLUSTER", "FAILOVER")
+        wait_for(lambda: "Manual failover requested" in primary.log, 60)
+        offset = replication(owner)["master_repl_offset"]
+        time.sleep(2.5)
+        assert replication(owner)["master_repl_offset"] == offset
+        heir.must("CLIENT", "UNPAUSE")
+        wait_for(lambda: role(replica) == "master", 60)

@@ -105,7 +105,7 @@ def test_an_upgrade_and_all_other_planned_work_cost_nothing(tmp_path):
         stack.enter_context(cluster.prometheus(waits_in_seconds=False))
         applications = with_old_password.enter_context(Applications(cluster, PERIOD, LIBRARIES))
 
-        with step("upgrade", cluster):
+        with step("upgrade", cluster, most_syncs=1):  # A paused primary of 0.10.0 can send a PING past its successor.
             upgrade(cluster, applications)
 
         with step("password", cluster):

@@ -275,7 +275,7 @@ def _stale_files(ctx: Context, machine: ClusterMachine) -> Fields:
         "shardkv_primary_rolled_back": int(machine.has_rolled_back_primary),
         "shardkv_refuses_full_sync": int(bool(replication.sync_refusal)),
         "shardkv_replaced_primary": int(view.me.is_primary and view.is_replaced(view.me)),
-        "shardkv_replaced_data": ",".join(f"{each.parent.name}/{each.name}" for each in replication.replaced_data),
+        "shardkv_replaced_data": ",".join(f"{each.parent.name}/{each.name}" for each in replication.replaced_data()),
     }
     return [(name, value) for name, value in fields.items() if value]
 
