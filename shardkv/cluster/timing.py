@@ -65,7 +65,7 @@ STALL_SECONDS: Final = 0.2
 HOUSEKEEPING: Final = 1.0
 """As in Redis, a node pings a random peer and looks for primaries without replicas this often."""
 SLOWEST_PROGRESS: Final = 2.0
-"""An idle node may report ``Progress`` this late, so it must not idle if the node timeout is shorter."""
+"""A steady node may report ``Progress`` this late, so no node counts as steady if the node timeout is shorter."""
 LOG_INTERVAL: Final = 10.0
 """A warning about a lasting condition is repeated this seldom."""
 

@@ -292,7 +292,7 @@ class Primary:
         return min(inf if quiet else self._pinged + rules.ping_period, min(heard, default=inf) + patience)
 
     def due(self, now: int, rules: Rules, *, quiet: bool, has_backlog: bool) -> list[Due]:
-        """The effects that are due. Called about ten times a second. ``quiet``: no PINGs, during a failover."""
+        """The effects that are due. Call it from ``next_due`` on. ``quiet``: no PINGs, during a failover."""
         due: list[Due] = []
         if self.replicas and not quiet and now - self._pinged >= rules.ping_period:
             self._pinged = now

@@ -18,7 +18,7 @@ from .replica import ReplicaLink, State
 
 #: How long the link has to recover by itself. A primary that prepares a snapshot sends a byte every second.
 _RECOVERY_SECONDS: Final = 1.5
-#: The watch is called ten times a second, so a shorter gap is no sign that a node has stood still.
+#: While bytes are owed the watch is called ten times a second, so a shorter gap does not show that a node stood still.
 _SHORTEST_GAP: Final = 0.25
 _HANDSHAKE: Final = (State.CONNECTING, State.PING, State.GREETING, State.PSYNC)
 

@@ -56,7 +56,7 @@ class Following:
         return self._replication.link is not None and self._outages.is_watching
 
     def check_link(self, redial: Callable[[], None]) -> None:
-        """Dial again if that helps. Call this about ten times a second, after the machine has handled an event."""
+        """Dial again if that helps. Call this with each report of progress, after the machine has handled it."""
         link = self._replication.link
         if link is None or self._replication.sibling:
             return

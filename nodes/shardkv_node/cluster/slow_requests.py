@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from ..clients.reactor import Reactor
     from ..process.logs import Log
 
-#: The main thread checks in ten times a second, so hints cannot be more frequent than this.
+#: A main thread that is serving checks in at least ten times a second, so hints cannot be more frequent than this.
 _SHORTEST_INTERVAL: Final = 0.125
 #: The most hints that are prepared for one request. They last for over an hour with a node timeout of 2 s.
 _MOST_HINTS: Final = 16384

@@ -18,7 +18,7 @@ from ..platforms import release_free_memory, resident_bytes
 from . import clock
 from .periodic import HAS_WORK, SLOW_PASS_SECONDS, UNTIL_WOKEN, Rest, poll, repeat, wake_jobs, while_true
 
-#: The interval of tasks that run ten times a second.
+#: The interval of most jobs while they have work.
 BEAT_SECONDS: Final = 0.1
 #: Requests make work for these jobs only slowly, and many requests wake all jobs anyway.
 _RARELY: Final = Rest(under_requests=SLOW_PASS_SECONDS)
