@@ -74,10 +74,10 @@ class Release(IntEnum):
 def release_of(header: Header, known: Release = Release.UNHEARD) -> Release:
     """Return the release of a header's sender. 0.5.0 and 0.6.0 send the same fields, so what was ``known`` of the
     sender decides between them."""
-    if header.version:  # Since 0.8.0, the bus has the number of the release that last changed it.
-        return Release.V0_9 if header.version >= Release.V0_9 else Release.V0_8
     if header.voters is None:
         return Release.V0_1
+    if header.version:  # Since 0.8.0, the bus has the number of the release that last changed it.
+        return Release.V0_9 if header.version >= Release.V0_9 else Release.V0_8
     return Release.V0_6 if known is Release.V0_6 else Release.V0_5
 
 
