@@ -16,7 +16,17 @@ from ..clients.reactor import Reactor
 from ..disk.saving_child import Children
 from ..platforms import release_free_memory, resident_bytes
 from . import clock
-from .periodic import HAS_WORK, SLOW_PASS_SECONDS, UNTIL_WOKEN, Rest, poll, repeat, wake_jobs, while_true
+from .periodic import (
+    HAS_WORK,
+    SLOW_PASS_SECONDS,
+    UNTIL_WOKEN,
+    Rest,
+    poll,
+    repeat,
+    this_task_is_routine,
+    wake_jobs,
+    while_true,
+)
 
 #: The interval of most jobs while they have work.
 BEAT_SECONDS: Final = 0.1
@@ -121,14 +131,15 @@ async def adapt_databases(engine: Engine) -> None:
 
 
 async def count_key_sizes(engine: Engine) -> None:
-    """Continue the count that INFO keysizes has begun, in a tenth of the time. A count for INFO ALL gets a two
+    """Continue the count that INFO keysizes has begun, in a tenth of the time. A count for INFO ALL gets a five
     hundredth, because monitoring asks for that all day."""
     sizes = engine.keys.sizes
     sizes.in_background = True
+    this_task_is_routine()
     while True:
         if not sizes.step(_spent_in(TIDY_STEP_SECONDS)):
             await poll(REST_SECONDS, lambda: sizes.counting, while_true(lambda: sizes.counting))
-        await trio.sleep((9 if sizes.is_wanted_soon else 199) * TIDY_STEP_SECONDS)
+        await trio.sleep((9 if sizes.is_wanted_soon else 499) * TIDY_STEP_SECONDS)
 
 
 async def sweep_clients(reactor: Reactor) -> None:
