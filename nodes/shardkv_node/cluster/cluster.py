@@ -16,7 +16,7 @@ import trio
 from shardkv.acl.node_login import login_of
 from shardkv.acl.user import hashed
 from shardkv.cluster.admin.describe import LinkRecord
-from shardkv.cluster.bus.messages import Header, OffsetReply, needs_current_offset
+from shardkv.cluster.bus.messages import Header, needs_current_offset
 from shardkv.cluster.bus.probes import CHECK_SECONDS
 from shardkv.cluster.busy import read_hint
 from shardkv.cluster.clients.front import KEY_SIZE
@@ -367,6 +367,7 @@ class ClusterNode:
         return Rest(every=SLOWEST_PROGRESS / 2, under_requests=renewal) if self._rests else HAS_WORK
 
     def _after_events(self, has_news: bool) -> None:
+        self._lease.follow()
         if has_news or (self._rests and not self.machine.steady):
             wake_jobs()
 
@@ -411,8 +412,6 @@ class ClusterNode:
             if self.machine.advances == advances and not self.machine.is_behind(header):
                 return
         self.endpoint.check_view(self.view)
-        if isinstance(message, OffsetReply):
-            self._lease.renew()
         if self.machine.failover_pending:
             self._progress_needed.set()
         if message is None:
@@ -551,7 +550,6 @@ class ClusterNode:
             self.bus.limits = self._bus_limits()
             self.bus.use_secrets(self._config.cluster_auth_secret, self._config.cluster_auth_secret_accepted)
             self._reconfigure()
-            self._lease.renew()
             self._route(self.view)
         if "cluster-node-timeout" in names:
             self.bus.renew_keep_alive()

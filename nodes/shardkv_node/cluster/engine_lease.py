@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from shardkv.cluster.events import Event, Tick
@@ -16,7 +16,7 @@ from ..process import clock
 _FOREVER_SECONDS: Final = 1e9
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class EngineLease:
     """``now`` is the machine's clock, and ``submit`` gives the machine an event."""
 
@@ -24,9 +24,17 @@ class EngineLease:
     machine: ClusterMachine
     now: Callable[[], float]
     submit: Callable[[Event], object]
+    _passed: float | None = field(default=None, init=False)  #: The end of the lease that the engine got last.
+
+    def follow(self) -> None:
+        """Pass on a lease that has changed. Call this after the machine's events, because the next request may be
+        slow, and the one after it must find the lease over."""
+        if self.machine.leased_until != self._passed:
+            self.renew()
 
     def renew(self) -> None:
-        """Renew the lease while the cluster is up. Once it is down, the machine decides when to resume."""
+        """Pass the lease on while the cluster is up. Once it is down, the machine decides when to resume. Call this
+        regularly too, because the engine's clock can be set."""
         if self.machine.view.state == "ok":
             self._pass_on()
 
@@ -41,7 +49,8 @@ class EngineLease:
 
     def _pass_on(self) -> bool:
         """Give the end of the lease to the engine, and return whether it is still ahead."""
-        left = self.machine.leased_until - self.now()
+        self._passed = self.machine.leased_until
+        left = self._passed - self.now()
         self.engine.time.lease = clock.unix_ms() + int(min(left, _FOREVER_SECONDS) * 1000)
         self.engine.sharding.replica_reads.bound(late=left <= 0)
         return left > 0
