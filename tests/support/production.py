@@ -57,19 +57,21 @@ def configuration(folder: Path | str, password: str = "first-password", secret: 
 
 
 class Host(Node):
-    """A node with its own copy of the file, ``conf``. ``port`` is its TLS port, ``endpoint`` its endpoint port,
+    """A node with its own copy of the file, ``conf``. ``port`` is its own port, ``endpoint`` its endpoint port,
     ``alias`` what the manual calls it."""
 
     def __init__(self, cluster: Production, address: str, alias: str, **options: OptionValue) -> None:
         self.host, self.cluster, self.alias = address, cluster, alias
         port, self.endpoint, self.metrics_port = free_ports(3)
         own = dict.fromkeys(("bind", "bind_source_addr", "cluster_announce_ip"), self.host)
-        ports = {"tls_port": port, "endpoint_port": self.endpoint, "metrics_port": self.metrics_port}
+        ports = {"endpoint_port": self.endpoint, "metrics_port": self.metrics_port}
         super().__init__(port=port, **ports | own | options)
-        del self.options["port"]
+        if cluster.has_tls:
+            self.options["tls-port"] = self.options.pop("port")
         self.place, self.conf = f"{self.host}:{port}", cluster.folder / f"{port}.conf"
         self.conf.touch(0o600)
-        self.conf.write_text(configuration(cluster.folder, cluster.password, cluster.secret))
+        text = configuration(cluster.folder, cluster.password, cluster.secret)
+        self.conf.write_text(text if cluster.has_tls else re.sub(r"(?m)^tls-.*\n", "", text))
         self.program = (*Node.program, str(self.conf))
 
     def connect(self, port: int, *login: str, resp3: bool = False, timeout: float = 20.0) -> Client:
@@ -108,13 +110,18 @@ class Host(Node):
 class Production:
     """Three hosts, made a cluster by the manual's commands. ``options`` override the file's on every host."""
 
+    #: A subclass can leave TLS out, whose handshakes take most of the CPU time in a test that polls ``check``.
+    has_tls = True
+
     def __init__(self, addresses: Sequence[str] = _ADDRESSES, **options: OptionValue) -> None:
         self._addresses = addresses
         self.folder = Path(tempfile.mkdtemp(prefix="shardkv-"))
         self.password, self.secret = "first-password", "first-secret"
         self.options = _PATIENT | options
-        self.authority = self.new_authority("first")
-        self.install([self.authority], self.authority)
+        self.context: ssl.SSLContext | None = None
+        if self.has_tls:
+            self.authority = self.new_authority("first")
+            self.install([self.authority], self.authority)
         self.hosts: list[Host] = []
         self._turn = 0
         for _ in range(3):
@@ -168,7 +175,7 @@ class Production:
 
     def run_admin(self, verb: str, *words: object, **variables: str) -> subprocess.CompletedProcess[str]:
         variables |= {"REDISCLI_AUTH": self.password, "XDG_STATE_HOME": str(self.folder)}
-        return run_admin(verb, *TLS, *words, folder=self.folder, **variables)
+        return run_admin(verb, *TLS * self.has_tls, *words, folder=self.folder, **variables)
 
     def admin(self, verb: str, *words: object, code: int = 0) -> str:
         """What shardkv-admin says, in one line."""

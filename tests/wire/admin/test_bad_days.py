@@ -1,5 +1,7 @@
 """Three shards on three hosts in the production configuration get into trouble, and the operator pastes what ``check``
-prints. Each diagnosis has one cause in at most ten lines, three commands are enough, and no write is lost."""
+prints. Each diagnosis has one cause in at most ten lines, three commands are enough, and no write is lost.
+
+These stories run without TLS. Those of ``tests/wire/manual/test_bad_days.py`` have it."""
 
 from __future__ import annotations
 
@@ -18,7 +20,7 @@ import redis
 from shardkv_cli.cluster.view import parse_nodes
 
 from tests.support.processes import wait_for
-from tests.support.production import TLS, Production
+from tests.support.production import Production
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
@@ -27,6 +29,8 @@ BOTH_DURABILITIES = pytest.mark.parametrize("cluster", ["quorum", pytest.param("
 
 
 class Shards(Production):
+    has_tls = False
+
     def __init__(self, durability):
         super().__init__(durability=durability, enable_debug_command="yes")
         self.keys, self.commands = {}, []
@@ -45,8 +49,7 @@ class Shards(Production):
         return self.hosts[0].place
 
     def application(self):
-        options = self.client_options() | {"password": self.password, "ssl_check_hostname": False}
-        return redis.RedisCluster.from_url(f"rediss://{self.seed}", **options)
+        return redis.RedisCluster.from_url(f"redis://{self.seed}", password=self.password)
 
     def write(self, prefix):
         """Write keys, and wait until all replicas have them."""
@@ -65,7 +68,7 @@ class Shards(Production):
         """Wait until check names this effect on clients and only this cause, and return its first command."""
 
         def is_named():
-            time.sleep(1)  # Each check costs the nodes dozens of TLS handshakes.
+            time.sleep(1)  # Each check makes dozens of connections to the nodes.
             said = self.run_admin("check", seed or self.seed).stdout
             assert said.startswith(effect), said
             assert (said.count("Cause:"), cause in said, len(said.splitlines()) <= 10) == (1, True, True), said
@@ -117,7 +120,7 @@ class Shards(Production):
 @pytest.fixture
 def cluster(request, monkeypatch):
     for verb in ("CREATE_CLUSTER", "ADD_HOST", "RECOVER", "REMOVE_NODE", "REPLICATE", "RESYNC"):
-        monkeypatch.setenv(f"SHARDKV_{verb}_TIMEOUT", "60")  # On a busy machine, TLS handshakes take seconds.
+        monkeypatch.setenv(f"SHARDKV_{verb}_TIMEOUT", "60")  # On a busy machine, a node can take seconds to answer.
     with Shards(getattr(request, "param", "quorum")) as cluster:
         yield cluster
 
@@ -258,7 +261,7 @@ def test_a_host_that_returns_while_recover_asks_is_not_given_up(cluster):
 )
 def test_an_interrupted_add_host_is_finished_from_another_machine(cluster, step):
     new = cluster.with_new_hosts("NEW_HOST:1 NEW_HOST:2 NEW_HOST:3")
-    with cluster.shell(f"exec shardkv-admin add-host {new} {cluster.seed} {' '.join(TLS)} --yes") as process:
+    with cluster.shell(f"exec shardkv-admin add-host {new} {cluster.seed} --yes") as process:
         assert any(line.startswith("Done:") and step in line for line in process.stdout)
         process.kill()
     cluster.paste(cluster.diagnosis("", "a change of hosts has begun"))
