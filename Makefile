@@ -126,7 +126,7 @@ test: tools ## five minutes: all checks, and a sample of every kind of test
 test-all: test test-extended ## everything that must pass before a commit lands
 
 .PHONY: test-extended
-test-extended: servers browser ## all other tests but the long ones, also with other servers and Pythons, a wheel, the browser and sanitizers
+test-extended: servers browser ## all other tests but the long ones, also with other servers, a wheel, the browser and sanitizers
 	$(SUITE) -m "not long and (extended or not sample)" tests/pythons tests/sanitizers $(TESTS) $(ARGS)
 	SHARDKV_PURE=1 $(SUITE) -m "not long and not extended" $(PURE_TESTS) $(ARGS)
 
@@ -179,8 +179,8 @@ lives: setup ## long random lives of a simulated cluster, with new seeds; ARGS="
 	$(BIN)/python -m tests.sim.lives $(ARGS)
 
 .PHONY: search
-search: ## what CI leaves out: new seeds, the lives, the models and the long tests (hours)
-	$(MAKE) --no-print-directory --keep-going test-all properties lives model sim-long wire-long faults
+search: ## what CI leaves out: new seeds, the other Pythons, the lives, the models and the long tests (hours)
+	$(MAKE) --no-print-directory --keep-going test-all pythons properties lives model sim-long wire-long faults
 
 .PHONY: compat
 compat: servers ## compare with recorded replies and the real redis-server

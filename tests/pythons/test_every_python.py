@@ -26,12 +26,10 @@ from .environments import (
     run,
 )
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.long
 
 #: The dependencies have no wheels for 3.13t, and to build them takes many minutes.
 OTHERS: Final = [version for version in (*VERSIONS, "3.13t") if version != CURRENT]
-#: ``make test-all`` runs the property tests on this one: it differs most from the oldest.
-NEWEST: Final = "3.14t"
 
 
 def compiler_for(python: Path) -> tuple[str, ...]:
@@ -43,9 +41,7 @@ def install_dependencies(python: Path) -> None:
     pip_install(python, *wanted)
 
 
-@pytest.mark.parametrize(
-    "version", [pytest.param(version, marks=() if version == NEWEST else pytest.mark.long) for version in OTHERS]
-)
+@pytest.mark.parametrize("version", OTHERS)
 def test_the_data_plane_passes_its_checks_and_serves(version: str, tree: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     python = interpreter(version)
     compile_data_plane(tree, *compiler_for(python))
