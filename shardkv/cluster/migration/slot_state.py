@@ -42,7 +42,7 @@ class SlotState:
     strays: int = 0
 
     def is_of(self, shard: str) -> bool:
-        """Whether the data that end with this state belong to a shard. Nothing else compares ``shard``."""
+        """Whether the data that end with this state belong to a shard. Every rule about copies asks here."""
         return self.shard == shard
 
     def last_epoch(self, current: int) -> int:

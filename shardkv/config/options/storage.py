@@ -78,7 +78,8 @@ class Snapshots(Table, title="snapshotting"):
     shutdown_timeout = Option(
         Integer(0),
         10,
-        "Seconds that a shutdown waits for replicas to catch up, and that a cluster node redirects its clients before.",
+        "Seconds that a shutdown waits for replicas to catch up. A cluster node that is in use first redirects its "
+        "clients, also for at most this time.",
     )
 
 

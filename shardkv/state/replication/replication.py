@@ -402,23 +402,26 @@ class Replication:
         """Whether it sends no PING. One that the successor of a failover lacks costs the other nodes a full sync."""
         return self.address is not None or self.failover.waiting or self._readiness.pausing.is_for_failover
 
+    @property
+    def _keeps_backlog(self) -> bool:
+        """Whether this node is a primary with a backlog, which ``repl-backlog-ttl`` can end."""
+        return self.history.backlog is not None and self.address is None
+
     def seconds_to_tick(self) -> float:
         """For how long ``tick`` has nothing to do, unless a command or an event comes."""
         is_changing = self.failover.active or self.stopping.waiting or (self.is_replica and not self.linked)
         lacks_replicas = self.primary.replicas and CheckReason.MIN_REPLICAS in self._readiness.check_reasons
         if is_changing or lacks_replicas or self.acks.has_waits:
             return 0.0
-        has_backlog = self.history.backlog is not None and self.address is None
-        due = self.primary.next_due(self.downstream.rules(), quiet=self._is_quiet, has_backlog=has_backlog)
+        due = self.primary.next_due(self.downstream.rules(), quiet=self._is_quiet, has_backlog=self._keeps_backlog)
         # A deadline that has just passed is no sign of a missed event.
         return due and max(due - self._time.now, 1) / 1000
 
     def tick(self) -> None:
         """Do what is due. Call it ten times a second, except for a pause of ``seconds_to_tick``."""
         self.flush()
-        has_backlog = self.history.backlog is not None and self.address is None
         for due in self.primary.due(
-            self._time.now, self.downstream.rules(), quiet=self._is_quiet, has_backlog=has_backlog
+            self._time.now, self.downstream.rules(), quiet=self._is_quiet, has_backlog=self._keeps_backlog
         ):
             match due:
                 case Ping():
