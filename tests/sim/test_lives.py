@@ -6,6 +6,7 @@ import pytest
 
 from tests.sim import mutations
 from tests.sim.lives.life import Life
+from tests.sim.lives.mixed_life import MixedLife
 from tests.sim.lives.small_life import SmallLife
 from tests.sim.lives.world import Violation
 
@@ -39,3 +40,9 @@ def test_a_primary_with_an_older_disk_and_a_handshake_does_not_serve_beside_its_
 def test_a_small_life_keeps_every_guarantee(seed, number):
     print(f'To replay it: make lives ARGS="--seed {seed + number} --small --replay"')
     SmallLife(seed + number).live()
+
+
+@pytest.mark.parametrize("number", range(4))
+def test_a_life_with_older_nodes_keeps_every_guarantee(seed, number):
+    print(f'To replay it: make lives ARGS="--seed {seed + number} --mixed --replay"')
+    MixedLife(seed + number).live()

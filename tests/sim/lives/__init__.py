@@ -12,5 +12,6 @@ heal by itself, with every node in its shard. It must have every acknowledged wr
 had not reached a new primary. A failure prints how to replay it.
 
 An operator helps only a node that has lost its files, and a slot that a forced failover has left without an owner. A
-disk is replaced only while no other fault lasts, and no node runs an older version. CI runs a sample.
+disk is replaced only while no other fault lasts, and only in a life without nodes of an older release
+(``mixed_life.py``). CI runs a sample.
 """

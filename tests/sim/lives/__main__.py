@@ -14,17 +14,21 @@ import click
 
 from tests.sim.lives.branches import BRANCHES
 from tests.sim.lives.life import Life
+from tests.sim.lives.mixed_life import MixedLife
 from tests.sim.lives.small_life import SmallLife
 from tests.sim.voter_world import Violation
 
 REPLAYED_STEPS = 25
 #: The large lives get this share of the CPU time.
 LARGE_SHARE = 0.25
+#: Every so many of the other lives has nodes of an older release.
+MIXED_EVERY = 10
+FLAGS = {Life: "", SmallLife: " --small", MixedLife: " --mixed"}
 
 
-def run(seed, *, is_small, with_logs):
+def run(kind, seed, *, with_logs):
     """Return the world of a life, and whether it has failed."""
-    life, failure = (SmallLife if is_small else Life)(seed), ""
+    life, failure = kind(seed), ""
     try:
         life.live()
     except Violation as violation:
@@ -36,7 +40,7 @@ def run(seed, *, is_small, with_logs):
         print(life.world.shape, *(story if with_logs else story[-REPLAYED_STEPS:]), sep="\n")
     if failure:
         print(f"FAILED {seed} at {life.world.now - life.world.began:.2f} s: {failure}")
-        print(f'To replay it: make lives ARGS="--seed {seed}{" --small" * is_small} --replay"\n', flush=True)
+        print(f'To replay it: make lives ARGS="--seed {seed}{FLAGS[kind]} --replay"\n', flush=True)
     return life.world, bool(failure)
 
 
@@ -45,16 +49,19 @@ def run(seed, *, is_small, with_logs):
 @click.option("--minutes", type=float, default=10.0, show_default=True)
 @click.option("--replay", is_flag=True, help="Run only one life, and print all that its nodes log.")
 @click.option("--small", is_flag=True, help="Run only small lives.")
-def main(seed, minutes, replay, small):
+@click.option("--mixed", is_flag=True, help="Run only small lives with nodes of an older release.")
+def main(seed, minutes, replay, small, mixed):
+    chosen = MixedLife if mixed else SmallLife if small else None
     if replay:
-        sys.exit(run(seed, is_small=small, with_logs=True)[1])
+        sys.exit(run(chosen or Life, seed, with_logs=True)[1])
     gc.set_threshold(100_000)
     end, reached, faults, failures, large_seconds = time.monotonic() + 60 * minutes, Counter(), Counter(), 0, 0.0
     for last in count(seed):
         began = time.process_time()
-        is_small = small or large_seconds > LARGE_SHARE * began
-        world, has_failed = run(last, is_small=is_small, with_logs=False)
-        large_seconds += 0 if is_small else time.process_time() - began
+        small_kind = SmallLife if last % MIXED_EVERY else MixedLife
+        kind = chosen or (small_kind if large_seconds > LARGE_SHARE * began else Life)
+        world, has_failed = run(kind, last, with_logs=False)
+        large_seconds += time.process_time() - began if kind is Life else 0
         reached, faults, failures = reached + world.reached, faults + world.faults, failures + has_failed
         if time.monotonic() >= end:
             break

@@ -65,7 +65,7 @@ class Life:
             view, store, seen = world.view(name), world.stores[name], shared_state(world.view(name))
             if odd := [other for other in world.hosts if seen.get(world.id(other)) != agreed.get(world.id(other))]:
                 yield f"{first} and {name} disagree about {odd}"
-            if world.is_frozen(name) or world.machine(name).standing.reason or world.machine(name).failover_pending:
+            if world.is_frozen(name) or self._why_not_ready(name) or world.machine(name).failover_pending:
                 yield f"{name} is not ready: {world.machine(name).standing}"
             if view.me.is_replica and not (store.linked and world.is_offered(store)):
                 yield f"{name} does not replicate"
@@ -73,6 +73,9 @@ class Life:
                 yield f"the shard of {name} has two primaries"
             if view.offers or view.taken or ((view.importing or view.migrating) and world.shape.quorum):
                 yield f"{name} has not finished a handover"
+
+    def _why_not_ready(self, name):
+        return self.world.machine(name).standing.reason
 
     def _check_writes(self):
         world = self.world

@@ -19,9 +19,11 @@ DISKS = ("older disk", "older disk", "empty disk")
 class SmallLife(Life):
     """The seed decides everything."""
 
+    World = LivingWorld
+
     def __init__(self, seed):
         dice = self.dice = Random(f"{seed}/small life")
-        self.world = LivingWorld(seed, Shape.draw_small(dice))
+        self.world = self.World(seed, Shape.draw_small(dice))
         self.kinds = dice.sample(NODE_FAULTS + NETWORK_FAULTS + 2 * REPLICA_FAULTS, dice.randint(2, 4))
         self.loss = dice.choice([*RESETS, *DISKS, "", "", ""])
 

@@ -1,0 +1,70 @@
+"""A small life in which one or two nodes pose as version 0.8.0. One of them is upgraded after each round.
+
+Such a node runs today's machine. Its messages, and those that it gets, are cut down to what 0.8.0 knows, so both sides
+follow the rules for an older peer (``shardkv/cluster/releases.py``). That tests these rules, and not the code of the
+release, which ``tests/released`` runs. No node loses its files or gets a late snapshot, because an older peer turns
+off the rules against those faults.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from shardkv.cluster.bus.messages import Pong
+from shardkv.cluster.releases import Release
+from tests.sim.lives.small_life import SmallLife
+from tests.sim.lives.world import LivingWorld
+
+
+def as_of_older_release(message):
+    header = replace(message.header, version=Release.V0_8, leader=None, given_up=None)
+    newer_fields = {"later_leader": None, "open_vote": 0} if isinstance(message, Pong) else {}
+    return replace(message, header=header, **newer_fields)
+
+
+class MixedWorld(LivingWorld):
+    older = frozenset()
+
+    def _carry(self, link, host, end, message, earliest):
+        is_mixed = link.dialler in self.older or link.acceptor in self.older
+        super()._carry(link, host, end, as_of_older_release(message) if is_mixed else message, earliest)
+
+    def has_older_electors(self, name):
+        return self.machine(name)._core.has_older_electors(self.shard_of(name))
+
+    def _reply(self, host, reply):
+        """Older voters report no open vote, so a primary that has missed an election can get a lease again. Only
+        quorum then protects its writes."""
+        super()._reply(host, reply)
+        _, winner = self._elected_at.get(self.shard_of(host.name), (0.0, host.name))
+        if winner != host.name and self.has_older_electors(host.name):
+            self.excused.add(reply.operation.value)
+
+    def upgrade(self, name):
+        self.note_fault("upgrade", name)
+        self.crash(name)
+        self.older -= {name}
+        self.restart(name)
+
+
+class MixedLife(SmallLife):
+    """The seed decides everything."""
+
+    World = MixedWorld
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.world.older = frozenset(self.dice.sample(list(self.world.hosts), self.dice.randint(1, 2)))
+        self.world.note(f"version 0.8.0 on {' '.join(sorted(self.world.older))}")
+        self.kinds = ["crash" if kind == "late snapshot" else kind for kind in self.kinds]
+        self.loss = ""
+
+    def _why_not_ready(self, name):
+        """With older electors, a shard without slots has no leader, and so no in-sync set that a replica could join."""
+        is_idle = not self.world.view(name).my_shard_primary.slots and self.world.has_older_electors(name)
+        return "" if is_idle else super()._why_not_ready(name)
+
+    def _recover(self):
+        super()._recover()
+        if self.world.older:
+            self.world.upgrade(min(self.world.older))
