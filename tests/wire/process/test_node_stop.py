@@ -63,8 +63,9 @@ def test_a_node_of_a_cluster_disconnects_its_clients_before_the_final_snapshot(
     cluster_nodes: Callable[..., list[Node]],
 ) -> None:
     nodes = shard(cluster_nodes, 2)
-    for node in nodes:
+    for node in reversed(nodes):
         with node.client() as client:
+            wait_for(lambda client=client: client("DBSIZE") == 1)  # The delay would also hold up the full sync.
             client.must("CONFIG", "SET", "endpoint-port", free_port(), "save", "3600 1", "rdb-key-save-delay", FOR_LONG)
     for node in reversed(nodes):  # the replica relays its endpoint port's clients to the primary
         with ExitStack() as stack:
@@ -74,7 +75,6 @@ def test_a_node_of_a_cluster_disconnects_its_clients_before_the_final_snapshot(
             wait_for(lambda ports=ports: all(map(is_open, ports)))
             clients = [stack.enter_context(Client(node.host, port)) for port in ports]
             assert [client("PING") for client in clients] == ["PONG"] * 3
-            wait_for(lambda operator=operator: operator("DBSIZE") == 1)
             operator.send("SHUTDOWN", "NOW")
             wait_for(lambda node=node: is_saving(node))
             assert not any(map(is_open, ports))
