@@ -122,12 +122,17 @@ class Engine:
 
     def perform(self, session: Session, words: list[bytes]) -> None:
         """Run one request through the gates, and add its reply to the session's output."""
-        if not self.replication.quorum_acks.holds:
-            self._perform(session, words)
-            return
-        keys, before = self._revealed_keys(session, [words]), len(session.out)
-        self._perform(session, words)
-        mark_replies(session.out, before, keys)
+        ctx = self.context
+        outer, ctx.requester = ctx.requester, session
+        try:
+            if self.replication.quorum_acks.holds:
+                keys, before = self._revealed_keys(session, [words]), len(session.out)
+                self._perform(session, words)
+                mark_replies(session.out, before, keys)
+            else:
+                self._perform(session, words)
+        finally:
+            ctx.requester = outer
 
     def _revealed_keys(self, session: Session, requests: list[list[bytes]]) -> list[bytes] | None:
         """Return the keys that the replies to these requests can reveal, or None for any (``held_replies.py``)."""
