@@ -47,9 +47,11 @@ def read_hint(data: bytes) -> Hinted:
 
 
 def learn_chain(peer: Peer, announced: bytes | None) -> None:
-    """Record the value in a peer's header, if it is a new one."""
-    if announced != peer.hints.announced:
-        peer.hints.announced, peer.hints.last = announced, announced or b""
+    """Record the value in a peer's header, if it is a new one. The next hint may still follow the last one instead,
+    because a header that is sent during a slow request has the value from before that request."""
+    hints = peer.hints
+    if announced != hints.announced:
+        hints.announced, hints.predecessors = announced, (*hints.predecessors[:1], announced or b"")
 
 
 def receive_hint(core: Core, event: Hinted) -> None:
@@ -57,8 +59,8 @@ def receive_hint(core: Core, event: Hinted) -> None:
     peer = core.peers.get(event.node)
     if peer is None or core.now >= _missed_since(core, peer) + core.settings.busy_timeout:
         return
-    if peer.hints.last in make_chain(event.hint, _MOST_MISSED):
-        peer.hints.last, peer.hints.received = event.hint, core.now
+    if not set(peer.hints.predecessors).isdisjoint(make_chain(event.hint, _MOST_MISSED)):
+        peer.hints.predecessors, peer.hints.received = (event.hint,), core.now
         if not core.view.voter_list.ids or peer.id in core.view.voter_list.ids:
             core.replies.record_delay(core.now)
 

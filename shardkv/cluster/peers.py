@@ -26,8 +26,8 @@ class Hints:
 
     announced: bytes | None = None
     """``Header.hint`` of the peer's last message."""
-    last: bytes = b""
-    """The last valid hint since that value was announced, or else the value itself."""
+    predecessors: tuple[bytes, ...] = (b"",)
+    """The values that the next hint may follow: the last valid hint, and a value that has been announced since."""
     received: float = 0.0
     """When the last valid hint arrived."""
 

@@ -101,6 +101,21 @@ def test_a_hint_that_is_sent_again_does_not_count(seed):
     assert world.failed("n0", "n1")
 
 
+def test_a_header_in_the_middle_of_a_slow_request_does_not_end_its_hints(seed):
+    """PUBLISH sends one. Its value is news to the peer, but many hints have followed it."""
+    world, chain = three_hosts(seed), busy.make_chain(b"secret", 100)
+    world.reconfigure("n0", last_hint=chain[0])
+    world.wait(1)
+    world.freeze("n0", inf)
+    for number, hint in enumerate(chain[1:]):
+        for name in ("n1", "n2"):
+            if number == 50:
+                busy.learn_chain(world.machine(name)._core.peers[world.id("n0")], chain[5])
+            world._handle(world.hosts[name], Hinted(world.id("n0"), hint))
+        world.wait(0.04 * NODE_TIMEOUT)
+    assert not world.failed("n0", "n1")
+
+
 def test_the_last_data_host_serves_reads_and_keeps_its_predecessor_in_the_set(seed):
     world = three_hosts(seed, replicas=1, min_replicas=1)
     write(world)
