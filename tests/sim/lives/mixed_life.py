@@ -11,6 +11,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from shardkv.cluster.bus.messages import Pong
+from shardkv.cluster.phases import ReasonCode
 from shardkv.cluster.releases import Release
 from tests.sim.lives.small_life import SmallLife
 from tests.sim.lives.world import LivingWorld
@@ -33,8 +34,8 @@ class MixedWorld(LivingWorld):
         return self.machine(name)._core.has_older_electors(self.shard_of(name))
 
     def _reply(self, host, reply):
-        """Older voters report no open vote, so a primary that has missed an election can get a lease again. Only
-        quorum then protects its writes."""
+        """While a voter or a node of the shard is older, no voter reports an open vote. A replaced primary can then get
+        leases for as long as it does not hear of its successor. Only quorum protects the writes that it accepts."""
         super()._reply(host, reply)
         _, winner = self._elected_at.get(self.shard_of(host.name), (0.0, host.name))
         if winner != host.name and self.has_older_electors(host.name):
@@ -61,8 +62,9 @@ class MixedLife(SmallLife):
 
     def _why_not_ready(self, name):
         """With older electors, a shard without slots has no leader, and so no in-sync set that a replica could join."""
-        is_idle = not self.world.view(name).my_shard_primary.slots and self.world.has_older_electors(name)
-        return "" if is_idle else super()._why_not_ready(name)
+        reason, view = super()._why_not_ready(name), self.world.view(name)
+        has_no_set = not view.my_shard_primary.slots and self.world.has_older_electors(name)
+        return "" if reason and reason.code is ReasonCode.OUTSIDE_SET and view.me.is_replica and has_no_set else reason
 
     def _recover(self):
         super()._recover()
