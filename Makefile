@@ -180,7 +180,7 @@ lives: setup ## long random lives of a simulated cluster, with new seeds; ARGS="
 
 .PHONY: search
 search: ## what CI leaves out: new seeds, the other Pythons, the lives, the models and the long tests (hours)
-	$(MAKE) --no-print-directory --keep-going test-all pythons properties lives model sim-long wire-long faults
+	$(MAKE) --no-print-directory --keep-going test-all pythons properties lives model sim-long wire-long types-long faults
 
 .PHONY: compat
 compat: servers ## compare with recorded replies and the real redis-server
@@ -197,6 +197,10 @@ wire: servers browser ## real node processes and real clients
 .PHONY: wire-long
 wire-long: servers ## the wire tests that take minutes
 	$(PYTEST) -m long tests/wire tests/released $(ARGS)
+
+.PHONY: types-long
+types-long: servers ## the tests of the built-in types, and the comparisons with other servers, that take minutes
+	$(PYTEST) -m long tests/types tests/compat $(ARGS)
 
 .PHONY: faults
 faults: servers ## crash tests of file operations, and lost writes compared with Redis Cluster (minutes)

@@ -61,7 +61,8 @@ def _release(ordinal: str, version: str, commit: str) -> type[ReleasedNode]:
     return type(ordinal, (ReleasedNode,), {"ordinal": ordinal, "version": version, "commit": commit})
 
 
-#: "Releases" in docs/upgrading.md says what each has added. A new one needs only its line here.
+#: "Releases" in docs/upgrading.md says what each has added. A new one needs its line here, and the files that
+#: ``launched.py`` stores.
 RELEASES = (
     V0_1 := _release("first", "0.1.0", "c48429d22edaafa6ac0de3811591f9917f22af3e"),
     V0_1_SECOND := _release("second", "0.1.0", "12a6948cb3e1f375f57a0f1277afc45e330e3e36"),
