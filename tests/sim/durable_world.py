@@ -83,6 +83,9 @@ class Data:
     """The lengths of its primary's log that have not reached it, each with when that will be."""
     loaded: int | None = None
     """The length of a restarted primary's log, while it compares that with its replicas'."""
+    backlog_from: int = 0
+    """The length of the log at the node's start. A real backlog begins there, so a replica gets all earlier writes in
+    one snapshot, and acknowledges no part of them."""
 
     @property
     def quorum_acks(self) -> QuorumAcks:
@@ -132,7 +135,7 @@ class DurableWorld(Cluster):
         for replica in self.stores.values():
             replica.linked = "" if replica.linked == host.name else replica.linked
         self._renew(store)
-        store.state, store.loaded = None, len(store.log)
+        store.state, store.loaded, store.backlog_from = None, len(store.log), len(store.log)
         store.find_state()
         super()._boot(host)
         if host.disk.me.is_replica:
@@ -302,7 +305,8 @@ class DurableWorld(Cluster):
         if self.syncs:
             self.save(host.name)
         host.byte_at = self.now
-        if (host.name, primary.name) not in self.cuts and self.is_offered(store):
+        is_loading = len(store.log) < source.backlog_from
+        if (host.name, primary.name) not in self.cuts and self.is_offered(store) and not is_loading:
             self._at(
                 self._wire(),
                 self._acknowledge,
@@ -329,6 +333,7 @@ class DurableWorld(Cluster):
     def _discard_copy(self, host: Host) -> None:
         store = self.stores[host.name]
         self._renew(store)
+        store.backlog_from = 0
         store.log, store.whole, store.state, store.linked, store.is_discarded = [], False, None, "", True
         store.loaded_at = self.now + self.full_sync_seconds + self.rng.random()
         store.logged_at = store.loaded_at + self.rng.random()
