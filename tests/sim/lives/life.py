@@ -53,18 +53,16 @@ class Life:
             self.world.wait(0.25)
 
     def _troubles(self):
-        world, first = self.world, next(iter(self.places))
+        world = self.world
         for key in world.keys:
             if len(world.serving(key)) != 1:
                 owners = [name for name in world.up() if world.view(name).me.slots >> key & 1]
                 yield f"slot {key} is claimed by { ({name: world.machine(name).standing.reason for name in owners}) }"
         if self.operator.is_busy:
             yield "a migration does not end, or a new node cannot join"
-        agreed = shared_state(world.view(first))
+        yield from self._disagreements(list(self.places))
         for name in self.places:
-            view, store, seen = world.view(name), world.stores[name], shared_state(world.view(name))
-            if odd := [other for other in world.hosts if seen.get(world.id(other)) != agreed.get(world.id(other))]:
-                yield f"{first} and {name} disagree about {odd}"
+            view, store = world.view(name), world.stores[name]
             if world.is_frozen(name) or self._why_not_ready(name) or world.machine(name).failover_pending:
                 yield f"{name} is not ready: {world.machine(name).standing}"
             if view.me.is_replica and not (store.linked and world.is_offered(store)):
@@ -73,6 +71,14 @@ class Life:
                 yield f"the shard of {name} has two primaries"
             if view.offers or view.taken or ((view.importing or view.migrating) and world.shape.quorum):
                 yield f"{name} has not finished a handover"
+
+    def _disagreements(self, names):
+        world, first = self.world, names[0]
+        agreed = shared_state(world.view(first))
+        for name in names:
+            seen = shared_state(world.view(name))
+            if odd := [other for other in world.hosts if seen.get(world.id(other)) != agreed.get(world.id(other))]:
+                yield f"{first} and {name} disagree about {odd}"
 
     def _why_not_ready(self, name):
         return self.world.machine(name).standing.reason

@@ -60,6 +60,11 @@ class MixedLife(SmallLife):
         self.kinds = ["crash" if kind == "late snapshot" else kind for kind in self.kinds]
         self.loss = ""
 
+    def _disagreements(self, names):
+        """A posing node keeps track of leaders, which 0.8.0 does not, but hears of none in a shard without slots. So
+        its view counts only after its upgrade."""
+        return super()._disagreements([name for name in names if name not in self.world.older])
+
     def _why_not_ready(self, name):
         """With older electors, a shard without slots has no leader, and so no in-sync set that a replica could join."""
         reason, view = super()._why_not_ready(name), self.world.view(name)
