@@ -75,6 +75,7 @@ RELEASES = (
     V0_8 := _release("ninth", "0.8.0", "d6edd2ce69ac44243146014572459675e38b0568"),
     V0_9 := _release("tenth", "0.9.0", "2290bfbaf9368dcbc8e036ce0d52fd61897e076a"),
     V0_10 := _release("eleventh", "0.10.0", "ea4807c1fa6d3561cad7454219925a97e41da00a"),
+    V0_11 := _release("twelfth", "0.11.0", "c61bc9b63e6e545e0ffae287133f1d7e226e4634"),
 )
 OLDEST, LAST = RELEASES[0], RELEASES[-1]
 
