@@ -226,7 +226,7 @@ class Engine:
 
     @property
     def deadline(self) -> float | None:
-        """When ``tick`` is next needed (Unix milliseconds), or None."""
+        """When ``tick`` is next needed (Unix milliseconds), or None. See also ``WakeUp``."""
         times: list[float] = [*self.sharding.migrating_keys.pauses.values()]
         for due in (self.readiness.pausing.until, self.observers.waiting.deadline, self.keys.memory.deadline):
             if due is not None:

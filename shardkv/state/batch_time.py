@@ -59,8 +59,12 @@ class BatchTime:
         if now >= self.lease:
             self.on_lease_over()  # a process that was suspended must not serve with an outdated view
 
+    def note(self, now: int) -> None:
+        """Set ``now`` for background work that only reads it. Requests and changes of keys need ``begin``."""
+        self.now = now
+
     def catch_up(self) -> None:
-        """Advance the time within a batch, after a slow command."""
+        """Advance the time without beginning a batch, as after a slow command."""
         self._advance(max(self.now, self._world.microseconds() // 1000), applying_stream=not self.horizon)
 
     def set_horizon(self, horizon: int) -> None:

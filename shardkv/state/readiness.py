@@ -18,6 +18,7 @@ from ..persist.snapshots import SnapshotState
 from .client_pause import Pause, Reason
 from .ports import DataPlane
 from .session import Session
+from .wake_up import WakeUp
 from .world import World
 
 READ_ONLY: Final = "READONLY You can't write against a read only replica."
@@ -83,6 +84,7 @@ class Readiness:
         self.nodes_conf_error = ""  #: why nodes.conf cannot be written
         self.busy: ReplyError | None = None  #: the error for other clients while a script exceeds its time limit
         self.pausing = Pause()
+        self.wake_up = WakeUp()
         self.on_unpause: Callable[[], None] = lambda: None  #: called when the last pause ends
 
     def require_checks(self, reason: CheckReason, applies: bool) -> None:
@@ -171,6 +173,7 @@ class Readiness:
     def pause(self, until: int, writes_only: bool, reason: Reason = Reason.CLIENT) -> None:
         """Postpone commands until a time. A longer or stricter pause stays in force."""
         self.pausing.begin(until, writes_only, reason)
+        self.wake_up.no_later_than(until)
         self.require_checks(CheckReason.PAUSED, True)
         self.update_fast_path()  # the pause may have become stricter
 

@@ -222,3 +222,20 @@ def test_a_job_is_not_called_if_a_request_has_just_cancelled_it() -> None:
 
     trio.run(main, clock=clock)
     assert calls == ["job"]
+
+
+def test_the_time_is_renewed_before_jobs_and_before_other_tasks() -> None:
+    noted, ages = [0.0], []
+
+    def work() -> None:
+        ages.append(trio.current_time() - noted[-1])
+
+    async def main() -> None:
+        scheduler().before_work = lambda: noted.append(trio.current_time())
+        with trio.move_on_after(2.5):
+            await repeat(1.0, work)
+        await trio.sleep(7)
+        work()
+
+    trio.run(main, clock=MockClock(autojump_threshold=0))
+    assert ages == [0.0] * 3

@@ -50,7 +50,6 @@ class Connections:
         self._unswept: list[Connection] = []
         self._sweep_size = SWEEP_MIN
         self._needs_pass = False  #: a connection that the last sweep has passed may linger, or have unsent replies
-        self._max_bulk = self._config.proto_max_bulk_len  #: at the beginning of that sweep
         self._resets = Resets()
         self.handshakes = Handshakes(poller, self.drop)
 
@@ -176,21 +175,18 @@ class Connections:
         self.wake_jobs()
 
     def rest_of_sweep(self) -> Rest:
-        """When ``sweep`` could next find something to do. Only requests make clients larger, and soft limits and the
-        time to linger are whole seconds."""
-        if self._config.timeout or self._resets:
+        """When ``sweep`` could next find something to do. A pass over all connections takes ten calls, so there is no
+        rest during one. Only requests make clients larger."""
+        if self._unswept or self._is_pass_due or self._resets:
             return HAS_WORK
-        if self._unswept or self._is_pass_due:
-            return Rest(every=1.0, under_requests=0.0)
         return Rest(under_requests=0.0) if self._config.maxmemory_clients else UNTIL_WOKEN
 
     @property
     def _is_pass_due(self) -> bool:
-        config = self._config
-        return bool(self._needs_pass or config.timeout or config.proto_max_bulk_len != self._max_bulk)
+        return bool(self._needs_pass or self._config.timeout)
 
     def sweep(self) -> None:
-        """Close idle clients, and apply soft output limits and changed options."""
+        """Close idle clients, and apply soft output limits."""
         self._resets.sweep()
         if self._config.maxmemory_clients:
             self._engine.clients.limits.evict()
@@ -200,7 +196,6 @@ class Connections:
             session = connection.session
             if session.closed:
                 continue
-            connection.parser.max_bulk = self._config.proto_max_bulk_len
             self._needs_pass |= bool(connection.ended or connection.unsent)
             if connection.ended and stopwatch() - connection.ended > LINGER_SECONDS:
                 self.drop(connection)
@@ -212,8 +207,8 @@ class Connections:
 
     def _next_to_sweep(self) -> list[Connection]:
         """The next tenth of the connections: checking ten thousand at once would delay requests."""
-        if not self._unswept and (self._is_pass_due or self._config.maxmemory_clients):
-            self._needs_pass, self._max_bulk = False, self._config.proto_max_bulk_len
+        if not self._unswept and self._is_pass_due:
+            self._needs_pass = False
             self._unswept = list(self.by_fd.values())
             self._sweep_size = max(SWEEP_MIN, len(self._unswept) // 10 + 1)
         batch = self._unswept[-self._sweep_size :]

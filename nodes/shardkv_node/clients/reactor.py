@@ -22,6 +22,7 @@ from shardkv.engine.fast_path import make_fast_path
 from shardkv.errors import FAULTS
 from shardkv.extensions import is_compiled
 from shardkv.state.session import Session
+from shardkv.state.wake_up import NEVER
 
 from ..process.clock import stopwatch, unix_ms
 from ..process.faults import Faults
@@ -89,7 +90,9 @@ class Reactor:
         self.delay = 0.0  #: seconds before clients are served (DEBUG DELAY-CLIENTS)
         self.single_rounds = False  #: other tasks get a turn after each round, because their work is piling up
         self._yield_reasons: dict[str, None] = {}  #: reasons why other tasks must not be kept waiting
-        self._sleep: tuple[trio.CancelScope, float | None] | None = None  #: while ``run`` waits, with its deadline
+        self._sleep: trio.CancelScope | None = None  #: while ``run`` lets trio wait
+        self._wake_up = engine.readiness.wake_up
+        self._wake_up.on_earlier = self._shorten_wait
         self._others: OtherTasks | None = None
         self.rounds = connections.rounds = self._compiled_rounds()
         self._serve = self._serve_round if self.rounds is None else self.rounds.serve
@@ -156,6 +159,7 @@ class Reactor:
         stats = engine.statistics.stats
         jobs = scheduler()
         self._connections.wake_jobs = jobs.wake
+        jobs.before_work = self._note_time
         this_task_is_routine()
         self._others = None if self.rounds is None else OtherTasks.find(self._poller)
         busy, commands, active_until = False, stats.commands, 0.0
@@ -163,9 +167,7 @@ class Reactor:
             if await self._watch_other_tasks(self._waits_itself(active_until)) or busy or self._postponed:
                 await trio.lowlevel.checkpoint()
             else:
-                deadline = engine.deadline
-                with trio.move_on_after(inf if deadline is None else max(0.0, (deadline - unix_ms()) / 1000)) as scope:
-                    self._sleep = scope, deadline
+                with trio.move_on_after(max(0.0, self._plan_wake_up(inf))) as self._sleep:
                     await trio.lowlevel.wait_readable(self._poller.fileno())
                 self._sleep = None
             self._set_wait(0.0 if self._yield_reasons or self.delay else WAIT_SECONDS)
@@ -246,8 +248,25 @@ class Reactor:
     def seconds_to_deadline(self) -> float:
         """Until the engine or another task is due, while those are watched."""
         assert self._others is not None
-        seconds, deadline = min(self._others.seconds_to_deadline(), LONGEST_WAIT), self._engine.deadline
-        return seconds if deadline is None else min(seconds, (deadline - unix_ms()) / 1000)
+        return self._plan_wake_up(min(self._others.seconds_to_deadline(), LONGEST_WAIT))
+
+    def _plan_wake_up(self, seconds: float) -> float:
+        """Note when the loop will wake up: after these seconds, or at the engine's deadline. Returns the seconds."""
+        now, deadline = unix_ms(), self._engine.deadline
+        if deadline is not None:
+            seconds = min(seconds, (deadline - now) / 1000)
+        self._wake_up.at = NEVER if seconds == inf else min(NEVER, now + round(seconds * 1000))
+        return seconds
+
+    def _shorten_wait(self) -> None:
+        """Plan the wake-up again, because a deadline comes before it."""
+        if self._sleep is not None:
+            self._sleep.cancel()
+        if self.rounds is not None:
+            self.rounds.forget_deadline()
+
+    def _note_time(self) -> None:
+        self._engine.time.note(unix_ms())
 
     def _serve_for(self, seconds: float, wait: float) -> bool:
         """Run rounds for ``seconds``, waiting ``wait`` for the first request. Returns whether work never ran out."""
@@ -358,14 +377,16 @@ class Reactor:
             self._connections.wake_jobs()
         self._serving = True
         try:
+            if self._woken:
+                self._engine.time.catch_up()  # Waiting requests may run now, long after the last round.
             if self.rounds is not None and self._woken:
                 self.rounds.send_ready()
             self.end_round()
         finally:
             self._serving = False
-        # Resumed requests may have left a pipeline unfinished, or blocked with an earlier deadline.
-        if self._sleep is not None and (self._postponed or self._engine.deadline != self._sleep[1]):
-            self._sleep[0].cancel()
+        # Resumed requests may have left a pipeline or other work unfinished.
+        if self._sleep is not None and (deadline := 0 if self._postponed else self._engine.deadline) is not None:
+            self._wake_up.no_later_than(deadline)
 
     def yield_soon(self) -> None:
         """A request has given another task work: do not wait for clients before that task's turn."""

@@ -150,8 +150,7 @@ class Reader:
 
     def _parse_and_run(self, connection: Connection, data: bytes) -> None:
         session, parser = connection.session, connection.parser
-        if session.unlimited:
-            parser.max_bulk = sys.maxsize
+        parser.max_bulk = sys.maxsize if session.unlimited else self._engine.config.proto_max_bulk_len
         parser.authenticated |= session.authenticated  # it may have logged in on the fast path
         requests = parser.feed(data)
         was_pending = session.query_pending

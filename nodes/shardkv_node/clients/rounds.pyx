@@ -272,6 +272,14 @@ cdef class Rounds(ClientTable):
         self.served_at = clock_seconds(CLOCK_BOOTTIME)
         self.round_seconds = self.served_at - began
 
+    def seconds_to_wait(self):
+        """Return for how long ``serve`` would now wait for a request in the place of other tasks."""
+        return self.spare_seconds(clock_seconds(CLOCK_BOOTTIME))
+
+    def forget_deadline(self):
+        """Ask the reactor for the time to wake up again before the next wait."""
+        self.tasks_due = 0
+
     cdef inline double spare_seconds(self, double now) except? -1:
         """Return the seconds until another task has something to do."""
         if self.runnable is None or self.runnable or self.tasks_have_io or not self.wait or self.received > BUSY_INPUT:

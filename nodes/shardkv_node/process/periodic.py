@@ -149,8 +149,13 @@ class Scheduler(trio.abc.Instrument):
         self._unwoken: set[tuple[str, float]] = set()  #: see ``check_rests``
         self.routine_tasks: WeakSet[Task] = WeakSet()
         self.awaits_requests = False  #: a job rests until a request arrives
+        self.before_work: Callable[[], object] = tuple  #: is called before jobs, and before each step of a task
         trio.lowlevel.add_instrument(self)
         start_task(None, "Calling periodic jobs", self._run, vital=True)
+
+    def before_task_step(self, task: Task) -> None:
+        """See Instrument."""
+        self.before_work()
 
     def after_task_step(self, task: Task) -> None:
         """See Instrument. The names of trio's own tasks begin with ``<``."""
@@ -225,6 +230,7 @@ class Scheduler(trio.abc.Instrument):
         for task, alarm in list(self._alarms.items()):
             if alarm.due <= now and task in self._alarms:
                 alarm.due = inf
+                self.before_work()
                 if alarm.finishes() and self._alarms.pop(task, None) is not None:
                     trio.lowlevel.reschedule(task)
         self.call_early(between)
@@ -236,6 +242,7 @@ class Scheduler(trio.abc.Instrument):
         now = trio.current_time()
         if self._jobs_earliest > now + _TOLERANCE:
             return
+        self.before_work()
         for task, job in list(self._jobs.items()):
             if job.earliest <= now + _TOLERANCE and task in self._jobs:  # a job or a request may cancel tasks
                 self._call(task, job, now)

@@ -58,7 +58,9 @@ async def expire_keys(engine: Engine, reactor: Reactor) -> None:
 
     def rest() -> Rest:
         expiring = engine.keys.expiring
-        return HAS_WORK if expiring.has_deadlines else Rest(every=1.0) if expiring.has_work else UNTIL_WOKEN
+        if expiring.has_deadlines or expiring.owes_visits:
+            return HAS_WORK
+        return Rest(every=1.0) if expiring.has_work else UNTIL_WOKEN
 
     while True:
         hz: int = engine.config.hz

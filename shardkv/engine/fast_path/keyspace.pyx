@@ -274,6 +274,7 @@ cdef class Keyspace(Output):
         request.entry = NULL
         if entry == NULL or not is_simply_freed(entry) or self.is_blessed(request):
             (<object>self.db).discard(<object>request.key)
+            self.called_python |= (<object>self.db).freeing.pending > 0  # The job that frees values rests until now.
             return 0
         self.count_expiring(request, -<int>entry.expires)
         delete_entry(<KeyTable>request.table, first_key(request))

@@ -48,6 +48,7 @@ class Expiring:
         "_time",
         "active",
         "cycles",
+        "owes_visits",
         "remembered",
     )
 
@@ -75,6 +76,7 @@ class Expiring:
         self.active = True  #: DEBUG SET-ACTIVE-EXPIRE
         self.cycles: dict[int, ExpireCycle] = {}  #: by the number of the database
         self.remembered: dict[tuple[int, bytes], None] = {}  #: keys of a writable replica that expire here
+        self.owes_visits = False  #: the last step had no time for all keys of ``Database.extended`` that were due
 
     # ---- databases
 
@@ -176,7 +178,7 @@ class Expiring:
     @property
     def has_work(self) -> bool:
         """Whether ``step`` could find anything to do."""
-        return self.has_deadlines or any(each.extended for each in self._databases.opened)
+        return self.has_deadlines or self.owes_visits or any(each.extended for each in self._databases.opened)
 
     @property
     def has_deadlines(self) -> bool:
@@ -210,11 +212,13 @@ class Expiring:
     def _revisit_extended(self, now: int, budget_seconds: float) -> None:
         """Propagates nothing, so it also runs on replicas and during a pause."""
         stopwatch = self._time.stopwatch
+        self.owes_visits = False
         for database in self._databases.opened:
             if database.extended:
                 until = stopwatch() + budget_seconds
-                while database.revisit_extended(now) and stopwatch() < until:
+                while (more := database.revisit_extended(now)) and stopwatch() < until:
                     pass
+                self.owes_visits |= more
 
     def _keys_due(self, now: int, until: float) -> bool:
         """Expire keys until the stopwatch shows ``until``. Returns whether many expired keys remain."""

@@ -172,6 +172,7 @@ class BlockedClients:
         for due in (blocked.deadline, retry_at):
             if due is not None:
                 self._deadlines.add(session, blocked, due)
+                self._readiness.wake_up.no_later_than(due)
 
     def remove(self, session: Session) -> None:
         """Unblock a client without a reply."""

@@ -18,6 +18,7 @@ from ...cluster.topology.nodes import bitmap_of, ranges_of
 from ...keyspace.slots import SLOT_COUNT, key_slot
 from ...observation.latency import HANDOVER_WAIT
 from ..session import Session
+from ..wake_up import WakeUp
 from ..world import World
 
 if TYPE_CHECKING:
@@ -38,6 +39,7 @@ class MigratingKeys:
         "_served",
         "_shut",
         "_slots",
+        "_wake_up",
         "_world",
         "overdue",
         "pauses",
@@ -45,8 +47,9 @@ class MigratingKeys:
         "transfers",
     )
 
-    def __init__(self, world: World, served: bytearray, changed: Callable[[], None]) -> None:
+    def __init__(self, world: World, wake_up: WakeUp, served: bytearray, changed: Callable[[], None]) -> None:
         self._world = world
+        self._wake_up = wake_up
         self._served = served
         self._changed = changed
         self._moving: list[tuple[Database, frozenset[bytes]]] = []  #: the database and the keys of each MIGRATE
@@ -143,6 +146,7 @@ class MigratingKeys:
         if self._migrate_waits and reader not in self.pauses:
             return False
         self.pauses[reader] = until
+        self._wake_up.no_later_than(until)
         return True
 
     def resume(self, reader: bytes) -> None:

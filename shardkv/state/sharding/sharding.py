@@ -70,7 +70,7 @@ class Sharding:
         self.exported: frozenset[int] = frozenset()  #: slots in the MIGRATING state
         self.imported: frozenset[int] = frozenset()  #: slots in the IMPORTING state
         self.hidden: dict[int, None] = {}  #: slots whose keys are not this node's; see ``Database``
-        self.migrating_keys = MigratingKeys(world, self.served, self.configure)
+        self.migrating_keys = MigratingKeys(world, readiness.wake_up, self.served, self.configure)
         self.replica_reads = ReplicaReads(readiness)
         self.revisions = Revisions(config)
         self.locks = Locks(world, readiness)

@@ -31,12 +31,15 @@ class Rate:
         self._value = 0
         self._samples: deque[float] = deque(maxlen=SAMPLES)
 
-    def sample(self, now: float, value: int) -> None:
-        """Add a sample from the counter's ``value`` at the time ``now``, in seconds. After a pause it also
-        stands for the samples that were left out."""
+    def sample(self, now: float, value: int, was_idle: bool = False) -> None:
+        """Add a sample from the counter's ``value`` at the time ``now``, in seconds. After a pause it also stands for
+        the samples that were left out, unless the node ``was_idle`` during those."""
         passed = now - self._sampled_at
         if self._sampled_at and passed > 0:
             count = max(1, min(SAMPLES, round(passed / SAMPLE_SECONDS)))
+            if was_idle and count > 1:
+                self._samples.extend([0.0] * (count - 1))
+                count, passed = 1, SAMPLE_SECONDS
             self._samples.extend([(value - self._value) / passed] * count)
         self._sampled_at = now
         self._value = value
@@ -128,9 +131,10 @@ class Stats:
         return any(rate.per_second for rate in (self.commands_rate, *rates))
 
     def sample(self, now: float) -> None:
-        """Add a sample to each rate."""
-        self.commands_rate.sample(now, self.commands)
-        self.input_rate.sample(now, self.bytes_in)
-        self.output_rate.sample(now, self.bytes_out)
-        self.replication_input_rate.sample(now, self.replication_bytes_in)
-        self.replication_output_rate.sample(now, self.replication_bytes_out)
+        """Add a sample to each rate. An idle node takes no samples, but takes one soon after its first request."""
+        was_idle = not self.has_rates
+        self.commands_rate.sample(now, self.commands, was_idle)
+        self.input_rate.sample(now, self.bytes_in, was_idle)
+        self.output_rate.sample(now, self.bytes_out, was_idle)
+        self.replication_input_rate.sample(now, self.replication_bytes_in, was_idle)
+        self.replication_output_rate.sample(now, self.replication_bytes_out, was_idle)

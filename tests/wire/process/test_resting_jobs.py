@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import sys
 import time
+from contextlib import ExitStack
 
 import pytest
 
@@ -100,3 +101,12 @@ def test_a_request_is_noticed_although_resetstat_has_set_the_count_of_commands_b
             client.pipeline([("CONFIG", "RESETSTAT"), ("SET", "k", 1, "PX", 1)])
             assert listener.read()[2] == b"k"
             let_jobs_rest()
+
+
+def test_a_raised_size_limit_applies_at_once_to_an_open_connection(start_node):
+    node = start_node(proto_max_bulk_len="1mb")
+    with node.client() as oldest, ExitStack() as others:
+        oldest.must("PING")
+        idle = [others.enter_context(node.client()) for _ in range(300)]
+        idle[-1].must("CONFIG", "SET", "proto-max-bulk-len", "10mb")
+        assert oldest.must("APPEND", "k", "x" * 2_000_000) == 2_000_000

@@ -161,6 +161,7 @@ class Host:
         self._serial += 1
         at = self.ctx.time.now + milliseconds
         heappush(self.timers, (at, self._serial, self.task))
+        self.ctx.readiness.wake_up.no_later_than(at)
         if len(self.timers) > self._timers_max:  # Most timers belong to tasks that have ended.
             self.timers[:] = sorted(timer for timer in self.timers if timer[2].steps is not None)
             self._timers_max = 2 * len(self.timers) + _TIMERS_KEPT

@@ -21,12 +21,13 @@ from ....state.context import Context
 from ....state.observers.blocking import BlockedClients
 from ....state.observers.deadlines import OBSOLETE_KEPT, Deadlines
 from ....state.session import Blocked, Session, Waiters
+from ....state.wake_up import WakeUp
 from ....values.fields cimport (
     BoolField, DequeField, DictField, FloatField, IntField, ListField, ObjectField, OptionalIntField, TupleField,
     bool_field, deque_field, dict_field, field, field_add, field_bool, field_deque, field_dict, field_dict_size,
-    field_float, field_get, field_int_object, field_list, field_optional_int, field_set, field_set_bool, field_set_int,
-    field_set_list, field_set_optional_int, field_set_tuple, field_tuple, float_field, int_field, list_field,
-    object_field, optional_int_field, tuple_field,
+    field_float, field_get, field_int, field_int_object, field_list, field_optional_int, field_set, field_set_bool,
+    field_set_int, field_set_list, field_set_optional_int, field_set_tuple, field_tuple, float_field, int_field,
+    list_field, object_field, optional_int_field, tuple_field,
 )
 from ....values.lists import ListValue
 from ....values.streams import StreamValue
@@ -44,8 +45,6 @@ from .streams.reading cimport ReadOptions, parse_read_options
 cdef enum:
     KEYS_MAX = 16
     WORDS_MAX = KEYS_MAX + 2
-    #: A deadline within this many milliseconds is announced to the reactor, which finds later ones in time by itself.
-    SOON = 200
 
 cdef tuple SIDES = (b"LEFT", b"RIGHT")
 

@@ -25,6 +25,7 @@ cdef TupleField AMONG = tuple_field(Blocked, b"among", b"tuple[Waiters, ...]")
 cdef TupleField PLACE = tuple_field(Waiters, b"place", b"Place")
 cdef DictField NEEDS = dict_field(Waiters, b"needs", b"dict[Need, int]")
 cdef IntField TIMED = int_field(BlockedClients, b"timed", b"int")
+cdef IntField WAKE_UP_AT = int_field(WakeUp, b"at", b"int")
 cdef object NULL_ARRAY = NullArray
 cdef object pop_waiter = Waiters.pop
 #: The descriptor of each field of a ``Blocked``, with its usual value.
@@ -74,7 +75,7 @@ cdef class Waits:
     """Implements ``FastWaits``. It leaves a wait to Python if keyspace events or client-side caching are in use."""
 
     cdef FastPath fast_path
-    cdef object waiting, deadlines, observed, locks, xreadgroup
+    cdef object waiting, deadlines, wake_up, observed, locks, xreadgroup
     cdef dict blocked, by_key, group_readers
 
     def __init__(self, FastPath fast_path):
@@ -85,6 +86,7 @@ cdef class Waits:
             self.waiting.group_readers,
         )
         self.deadlines, self.locks = self.waiting._deadlines, fast_path.engine.sharding.locks
+        self.wake_up = fast_path.readiness.wake_up
         self.xreadgroup = fast_path.engine.commands.names.table["xreadgroup"]
 
     cdef int begin(self, ctx, blocked, need, long long milliseconds, retry_at=None) except -1:
@@ -105,8 +107,9 @@ cdef class Waits:
             field_set_optional_int(<PyObject *>blocked, DEADLINE, deadline)
             field_add(<PyObject *>self.waiting, TIMED, 1)
         if due is not None:
-            self.fast_path.called_python |= due - now < SOON
             add_deadline(self.deadlines, session, blocked, due)
+            if due < field_int(<PyObject *>self.wake_up, WAKE_UP_AT):  # Otherwise the call would change nothing.
+                self.wake_up.no_later_than(due)
         cdef tuple among = tuple([self.get_waiters((index, key)) for key in field_tuple(<PyObject *>blocked, KEYS)])
         field_set_tuple(<PyObject *>blocked, AMONG, among)
         for waiters in among:
