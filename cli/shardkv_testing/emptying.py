@@ -7,10 +7,8 @@ that no command can undo.
 
 from __future__ import annotations
 
-import gc
 import os
 import shutil
-import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
@@ -49,15 +47,18 @@ class InitialState:
     @real_files()
     def __init__(self, nodes: Sequence[Server]) -> None:
         self._nodes: list[_Node] = []
-        self._kept_clients: set[tuple[int, str]] = set()  #: the ports and IDs of those that were not garbage
+        self.kept_connections = 0  #: how many have stayed open at the last ``restore``
         with suppress(OSError, ReplyError):  # Its options may forbid these commands. Then it is always replaced.
             self._nodes = [_Node(node) for node in nodes]
 
     @real_files()
     def restore(self) -> bool:
-        """Empty the nodes if an application is connected to them. If this returns False, they must be replaced."""
+        """Empty the nodes if a client is idle or subscribed there. If this returns False, they must be replaced."""
         try:
-            if not (all(node.is_running() for node in self._nodes) and self._has_application()):
+            if not all(node.is_running() for node in self._nodes):
+                return False
+            self.kept_connections = sum(not _is_in_request(client) for node in self._nodes for client in node.clients())
+            if not self.kept_connections:
                 return False
             if not (
                 any(node.is_primary for node in self._nodes) and all(node.can_be_emptied() for node in self._nodes)
@@ -76,25 +77,6 @@ class InitialState:
         finally:
             for node in self._nodes:
                 node.request.close()
-
-    def _has_application(self) -> bool:
-        """Whether a client is idle or subscribed. One that the last test has dropped may be garbage that is still
-        connected, so each new connection causes a collection. pytest keeps the variables of a failed test for a
-        debugger until the next one runs."""
-        if not self._idle_clients() <= self._kept_clients:
-            for name in ("last_exc", "last_type", "last_value", "last_traceback"):
-                vars(sys).pop(name, None)
-            gc.collect()
-        self._kept_clients = self._idle_clients()
-        return bool(self._kept_clients)
-
-    def _idle_clients(self) -> set[tuple[int, str]]:
-        return {
-            (node.server.port, client["id"])
-            for node in self._nodes
-            for client in node.clients()
-            if not _is_in_request(client)
-        }
 
 
 def _is_in_request(client: dict[str, str]) -> bool:

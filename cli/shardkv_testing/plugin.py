@@ -1,8 +1,8 @@
 """The pytest plugin: ``shardkv``, ``shardkv_server`` and ``shardkv_cluster``, with nothing to import.
 
 Loaded in every run of pytest where shardkv is installed, so it imports nothing before a test asks for a fixture.
-Each test gets a new engine and new nodes. The nodes take the ports of those that an earlier test had. Nodes to which an
-application is still connected are emptied instead.
+Each test gets a new engine and new nodes. The nodes take the ports of those that an earlier test had. Nodes to which a
+client is still connected are emptied instead, unless the setting ``shardkv_connections`` is ``close``.
 
 PYTEST_DONT_REWRITE
 """
@@ -12,7 +12,7 @@ from __future__ import annotations
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from os import getpid  # by name: a test may patch os.getpid
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
@@ -30,6 +30,9 @@ if TYPE_CHECKING:
 _WITH_PROCESSES: Final = frozenset({"shardkv_server", "shardkv_cluster", "shardkv_servers", "shardkv_clusters"})
 #: How much of a log is shown when a test fails, in characters.
 LOG_TAIL: Final = 4000
+#: The key of the mark that is no option of a node, and its values.
+_CONNECTIONS: Final = "connections"
+_KEEP, _CLOSE = "keep", "close"
 Kept = TypeVar("Kept", "Server", "Cluster")
 _POOL: Final = pytest.StashKey["Pool"]()
 _ENGINES: Final = pytest.StashKey["Engines"]()
@@ -68,6 +71,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini("shardkv_shards", "primaries of shardkv_cluster", default="3")
     parser.addini("shardkv_replicas", "replicas per primary", default="1")
     parser.addini("shardkv_scope", "fixture scope: function, class, module, package or session", default="function")
+    parser.addini("shardkv_connections", "keep or close the connections that earlier tests have left", default=_KEEP)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -104,7 +108,9 @@ def _begin_run(config: pytest.Config, flags: Any) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     """Declare the marker."""
-    config.addinivalue_line("markers", "shardkv(shards=3, replicas=1, **options): options for the nodes of this test")
+    mark = "shardkv(shards=3, replicas=1, connections='keep', **options): settings for the nodes of this test"
+    config.addinivalue_line("markers", mark)
+    _keeps(config.getini("shardkv_connections"), "shardkv_connections")
     config.stash[_POOL] = Pool()
     if _ENGINES not in config.stash:  # loaded late, by pytest_plugins of a conftest.py
         _begin_run(config, config.option)
@@ -136,10 +142,18 @@ def pytest_unconfigure(config: pytest.Config) -> None:
 
 @pytest.hookimpl(hookwrapper=True)  # wrapper=True needs pluggy 1.2
 def pytest_runtest_makereport(item: pytest.Item) -> Any:
-    """Show the logs of a failed test's nodes."""
+    """Show the logs of a failed test's nodes, and whether they had connections from an earlier test."""
     report = (yield).get_result()
     if report.failed and report.when != "teardown":
-        for started in item.config.stash[_POOL].lent:
+        pool = item.config.stash[_POOL]
+        if count := sum(map(pool.kept_connections, pool.lent)):
+            advice = (
+                f"The nodes of this test had {count} open connection{'s' * (count > 1)} from an earlier test. To close "
+                "such connections, set shardkv_connections = close in the ini file, or mark the test with "
+                '@pytest.mark.shardkv(connections="close").'
+            )
+            report.sections.append(("connections from an earlier test", advice))
+        for started in pool.lent:
             for node in _nodes(started):
                 report.sections.append((f"log of the node on port {node.port}", node.log[-LOG_TAIL:]))
 
@@ -156,14 +170,14 @@ class Pool:
         self.lent: list[Started] = []
 
     @contextmanager
-    def lend(self, kind: Callable[..., Kept], options: dict[str, Any]) -> Iterator[Kept]:
-        """An empty server, at the address of an idle one if there is any."""
+    def lend(self, kind: Callable[..., Kept], options: dict[str, Any], *, keep: bool = True) -> Iterator[Kept]:
+        """An empty server, at the address of an idle one if there is any. ``keep``: its connections stay open."""
         key = (kind, *sorted((name, str(value)) for name, value in options.items()))
         idle, process = self._idle.setdefault(key, []), getpid()
         earlier = cast("Kept", idle.pop()) if idle else None  # the key names its kind
         if process == self._process:
             self._renew_used(earlier)
-        started = self._renewed(kind, options, earlier)
+        started = self._renewed(kind, options, earlier, keep=keep)
         self.lent.append(started)
         try:
             yield started
@@ -175,6 +189,10 @@ class Pool:
             elif process == getpid():  # A forked test has started it, and no later test runs in that process.
                 started.stop()
 
+    def kept_connections(self, started: Started) -> int:
+        """How many connections of earlier tests a server had when it was lent."""
+        return self._initial[started].kept_connections if getpid() == self._process else 0
+
     def _renew_used(self, taken: Started | None) -> None:
         """An idle server may be the replica of another one, and would connect to the node that gets that address."""
         from . import Server
@@ -182,10 +200,10 @@ class Pool:
         while self._used:
             used, kind, options = self._used.pop()
             if used is not taken and isinstance(used, Server):
-                self._renewed(kind, options, used)
+                self._renewed(kind, options, used, keep=True)
 
-    def _renewed(self, kind: Callable[..., Kept], options: dict[str, Any], earlier: Kept | None) -> Kept:
-        """The ``earlier`` server, emptied, if an application is still connected to it. Otherwise a new one."""
+    def _renewed(self, kind: Callable[..., Kept], options: dict[str, Any], earlier: Kept | None, *, keep: bool) -> Kept:
+        """The ``earlier`` server, emptied, if it has connections to ``keep``. Otherwise a new one."""
         from .fake_files import real_files
 
         with real_files():
@@ -193,7 +211,7 @@ class Pool:
 
         if getpid() != self._process:  # a forked test needs nodes of its own
             return _started(kind, options, earlier)
-        if earlier is not None and self._initial[earlier].restore():
+        if keep and earlier is not None and self._initial[earlier].restore():
             return earlier
         started = _started(kind, options, earlier)
         self._initial[started] = InitialState(_nodes(started))
@@ -274,8 +292,23 @@ def _options(request: pytest.FixtureRequest, given: dict[str, Any]) -> dict[str,
     """The options of the run, the test's marks and the call."""
     options = _run_options(request.config, request.config.option)
     for mark in reversed(list(request.node.iter_markers("shardkv"))):
-        options = _merged(options, dict(mark.kwargs))
+        options = _merged(options, {name: value for name, value in mark.kwargs.items() if name != _CONNECTIONS})
     return _merged(options, given)
+
+
+def _keeps(value: object, setting: str) -> bool:
+    if str(value).lower() not in (_KEEP, _CLOSE):
+        raise pytest.UsageError(f"{setting} takes {_KEEP} or {_CLOSE}, not {value!r}")
+    return str(value).lower() == _KEEP
+
+
+def _lend(
+    request: pytest.FixtureRequest, kind: Callable[..., Kept], options: dict[str, Any]
+) -> AbstractContextManager[Kept]:
+    """Nodes from the pool. The closest mark decides whether their connections are kept, or else the ini file."""
+    marked = (mark.kwargs[_CONNECTIONS] for mark in request.node.iter_markers("shardkv") if _CONNECTIONS in mark.kwargs)
+    keep = _keeps(next(marked, request.config.getini("shardkv_connections")), f"{_CONNECTIONS} in the mark shardkv")
+    return request.config.stash[_POOL].lend(kind, options, keep=keep)
 
 
 def _merged(earlier: dict[str, Any], later: dict[str, Any]) -> dict[str, Any]:
@@ -333,7 +366,7 @@ def shardkv_servers(request: pytest.FixtureRequest) -> Iterator[Callable[..., Se
     with ExitStack() as returns:
 
         def make(**given: Any) -> Server:
-            return returns.enter_context(request.config.stash[_POOL].lend(Server, _options(request, given)))
+            return returns.enter_context(_lend(request, Server, _options(request, given)))
 
         yield make
 
@@ -347,7 +380,7 @@ def shardkv_clusters(request: pytest.FixtureRequest) -> Iterator[Callable[..., C
 
         def make(**given: Any) -> Cluster:
             options = _sizes(request) | _options(request, given)
-            return returns.enter_context(request.config.stash[_POOL].lend(Cluster, options))
+            return returns.enter_context(_lend(request, Cluster, options))
 
         yield make
 
@@ -358,7 +391,7 @@ def shardkv_server(request: pytest.FixtureRequest) -> Iterator[Server]:
     ``slow``."""
     from . import Server
 
-    with request.config.stash[_POOL].lend(Server, _options(request, {})) as server:
+    with _lend(request, Server, _options(request, {})) as server:
         yield server
 
 
@@ -368,5 +401,5 @@ def shardkv_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     ``heal``."""
     from . import Cluster
 
-    with request.config.stash[_POOL].lend(Cluster, _sizes(request) | _options(request, {})) as cluster:
+    with _lend(request, Cluster, _sizes(request) | _options(request, {})) as cluster:
         yield cluster

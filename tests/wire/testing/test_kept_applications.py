@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import os
+import re
 import signal
+import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -31,9 +34,9 @@ def next_test(monkeypatch):
     monkeypatch.setattr(emptying, "REPLY_SECONDS", 60)
     pool, lent = Pool(), ExitStack()
 
-    def begin(kind=shardkv.Server, **options):
+    def begin(kind=shardkv.Server, *, keep=True, **options):
         lent.close()
-        return lent.enter_context(pool.lend(kind, options))
+        return lent.enter_context(pool.lend(kind, options, keep=keep))
 
     yield begin
     lent.close()
@@ -110,14 +113,12 @@ def test_a_worker_that_waits_without_a_timeout_reconnects_and_goes_on(next_test)
         assert job.result()[1] == b"1"
 
 
-def test_the_subscriber_of_a_failed_test_is_no_application(next_test, monkeypatch):
+def test_close_ends_a_forgotten_subscriber(next_test):
     subscriber = next_test().client().pubsub()
     subscriber.subscribe("news")
     assert subscriber.get_message(timeout=60)
-    monkeypatch.setattr(sys, "last_value", AssertionError(subscriber), raising=False)
-    del subscriber
-    assert next_test().request("PUBLISH", "news", "x") == 0
-    sys.last_value = None
+    assert next_test().request("PUBLISH", "news", "x") == 1
+    assert next_test(keep=False).request("PUBLISH", "news", "x") == 0
 
 
 def test_a_node_is_replaced_after_what_no_command_undoes(next_test):
@@ -148,17 +149,55 @@ def test_a_node_that_does_not_answer_is_replaced(next_test, monkeypatch):
     assert next_test().pid != pid
 
 
-def test_a_client_that_is_garbage_does_not_keep_the_node(next_test):
+def test_no_garbage_is_collected_between_tests(next_test, monkeypatch):
     server = next_test()
-    pid, cycle = server.pid, [server.client()]
-    cycle.append(cycle)
-    cycle[0].ping()
-    gc.disable()
-    try:
-        del cycle
-        assert next_test().pid != pid
-    finally:
-        gc.enable()
+    pid, kept = server.pid, server.client()
+    kept.ping()
+    monkeypatch.setattr(gc, "collect", lambda *generation: pytest.fail("garbage was collected"))
+    assert next_test().pid == pid
+
+
+SUITE = """
+import pytest
+
+FORGOTTEN = []
+
+@pytest.mark.parametrize("mark", [
+    pytest.param("first"),
+    pytest.param("unmarked"),
+    pytest.param("keep", marks=pytest.mark.shardkv(connections="keep")),
+    pytest.param("close", marks=pytest.mark.shardkv(connections="close")),
+    pytest.param("wrong", marks=pytest.mark.shardkv(connections="drop")),
+])
+def test_nobody_listens(shardkv, shardkv_server, mark):
+    listeners = shardkv_server.client().publish("news", "x")
+    FORGOTTEN.append(shardkv_server.client().pubsub())
+    FORGOTTEN[-1].subscribe("news")
+    assert FORGOTTEN[-1].get_message(timeout=60)
+    assert not listeners and mark != "close"
+"""
+
+
+def run_suite(folder, ini):
+    (folder / "pytest.ini").write_text(f"[pytest]\n{ini}\n")
+    (folder / "test_suite.py").write_text(SUITE)
+    words = [sys.executable, "-m", "pytest", "-q", "-rfE", "-p", "shardkv", "-p", "no:cacheprovider"]
+    environment = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    done = subprocess.run(words, cwd=folder, env=environment, capture_output=True, text=True, timeout=120, check=False)
+    return done.stdout + done.stderr
+
+
+@pytest.mark.parametrize(("ini", "disturbed"), [("", ["unmarked", "keep"]), ("shardkv_connections = close", ["keep"])])
+def test_the_mark_or_the_ini_file_decides_and_a_failed_test_names_the_setting(tmp_path, ini, disturbed):
+    said = run_suite(tmp_path, ini)
+    assert re.findall(r"^FAILED \S+\[(\w+)\]", said, re.MULTILINE) == [*disturbed, "close"], said
+    assert said.count("set shardkv_connections = close in the ini file") == len(disturbed)
+    assert "connections in the mark shardkv takes keep or close, not 'drop'" in said
+
+
+def test_a_wrong_setting_in_the_ini_file_is_refused(tmp_path):
+    said = run_suite(tmp_path, "shardkv_connections = no")
+    assert said.strip() == "ERROR: shardkv_connections takes keep or close, not 'no'"
 
 
 @pytest.mark.parametrize("options", [{}, {"endpoint": True}, {"single_endpoint": True}], ids=str)
