@@ -380,7 +380,6 @@ class Node:
     async def serve(self) -> int:
         """Serve until a signal or SHUTDOWN; the exit code."""
         process.tune_collector()
-        self.world.note_startup_memory()
         with ExitStack() as stack:
             stack.callback(sigterm.ignore)
             signals = stack.enter_context(

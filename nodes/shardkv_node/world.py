@@ -91,8 +91,6 @@ class NodeWorld:
         self.tls = Tls(config, log)
         self.user_lines: Callable[[], list[str]] = list  #: the ``user`` lines for CONFIG REWRITE
         self.on_options_changed: list[Callable[[frozenset[str]], None]] = []
-        self.peak_memory = self.peak_at = 0
-        self.startup_memory = 0
         self._resident = self._measured_at = 0
         self.children = Children(log)
         self._log = log
@@ -429,10 +427,6 @@ class NodeWorld:
         """Unix time in microseconds (TIME)."""
         return clock.unix_us()
 
-    def note_startup_memory(self) -> None:
-        """Note the resident memory before any data are loaded."""
-        self.startup_memory = platforms.resident_bytes()
-
     def _measure_memory(self) -> None:
         """Read the process's memory size, at most ten times a second."""
         now = clock.unix_ms()
@@ -440,8 +434,6 @@ class NodeWorld:
             return
         self._measured_at = now
         self._resident = platforms.resident_bytes()
-        if self._resident > self.peak_memory:
-            self.peak_memory, self.peak_at = self._resident, now
 
     def facts(self) -> Facts:
         """The process's figures for INFO."""
@@ -462,9 +454,6 @@ class NodeWorld:
             "run_id": self.run_id,
             "started": self.started,
             "rss": self._resident,
-            "rss_peak": self.peak_memory,
-            "rss_peak_at": self.peak_at,
-            "rss_startup": self.startup_memory,
             "memory_total": process.machine_bytes(),
             "cpu_user": user,
             "cpu_sys": system,

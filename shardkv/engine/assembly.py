@@ -106,7 +106,7 @@ def assemble(
         config, call, readiness, time, names, stats, propagation, messages, monitors, instruments, waiting, routes
     )
 
-    limits = ClientLimits(config, world, stats, sessions)
+    limits = ClientLimits(config, world, time, stats, sessions)
     transactions = Transactions(sharding, databases, instruments, limits, access, watches, commands)
     ctx.clients = clients = Clients(
         readiness, time, stats, sessions, sharding, databases, limits, access, observers, transactions, instruments
@@ -114,7 +114,7 @@ def assemble(
 
     expiring = Expiring(config, call, readiness, time, databases, propagation, statistics, observers, sharding.locks)
     evicting = Evicting(config, rng, time, databases, propagation, statistics, observers, sharding.locks)
-    footprint = Footprint(readiness, sessions, history, primary, databases, limits)
+    footprint = Footprint(readiness, time, sessions, history, primary, databases, limits)
     memory = MemoryLimit(config, rng, readiness, time, databases, interests, evicting, footprint)
     keyspace = partial(Keyspace, config, world, time, sharding, databases, commands, expiring, memory)
     services = Services(world, readiness, time, databases, interests, keyspace)

@@ -90,6 +90,11 @@ class Database(SlotTables):
         for key in list(self.tally.unweighed):
             self.values[key_slot(key)].reweigh(key)
 
+    def note_peak(self, table: KeyTable, key: bytes) -> None:
+        """Weigh a changed object that is about to leave its key."""
+        table.reweigh(key)
+        self.accounting.note_peak()
+
     @property
     def schedule_bytes(self) -> int:
         """The memory of ``hash_times``, ``extended`` and ``blessed``."""
@@ -125,6 +130,8 @@ class Database(SlotTables):
         """Store a value, and keep the expiry and the record of its use. True if the key is new."""
         slot = key_slot(key)
         table = self.values[slot]
+        if key in self.tally.unweighed:
+            self.note_peak(table, key)
         old = table.put(key, value)
         if old is None:
             self.grown(slot, len(table))
@@ -139,6 +146,8 @@ class Database(SlotTables):
         """Remove a key. Returns the ``outline`` of its value, or None."""
         slot = key_slot(key)
         table = self.values[slot]
+        if key in self.tally.unweighed:
+            self.note_peak(table, key)
         expiring = table.expiring
         value = table.pop(key)
         if value is None:

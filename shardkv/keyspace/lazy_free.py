@@ -96,6 +96,7 @@ class Freeing:
 
     def _has_room(self, size: int) -> bool:
         """Whether ``size`` bytes that have just left the live keys may wait."""
+        self.accounting.note_peak(self.bytes + size)  # The value may never have been weighed before.
         total = self.accounting.size + self.bytes + size
         if not self._jobs:
             self._ceiling = total + allowance(total)

@@ -37,7 +37,7 @@ def isolated(run: Run, feature: str = "") -> Run:
         if feature and ctx.replication.primary.replicas:
             require_current_replicas(ctx, feature)
         try:
-            return run(ctx, words)
+            return _counting_errors(ctx, run(ctx, words))
         except ReplyError:
             raise
         except FAULTS as error:
@@ -66,9 +66,20 @@ def supervised(run: Run, feature: str = "") -> Run:
             _settle(ctx, opened, failed=isinstance(reply, ReplyError))
         finally:
             ctx.opened = outer
-        return reply
+        return _counting_errors(ctx, reply)
 
     return call
+
+
+def _counting_errors(ctx: Context, reply: Any) -> Any:
+    """Count the errors in the reply of a write that answers for each of its items, as TS.MADD does."""
+    if type(reply) is list and ctx.command.is_write:
+        stats = ctx.statistics.stats
+        errors = [item for item in reply if isinstance(item, ReplyError)]
+        stats.by_command[ctx.command.name].failed += bool(errors)
+        for error in errors:
+            stats.count_error(error.code)
+    return reply
 
 
 def _run_or_block(run: Run, ctx: Context, words: list[bytes]) -> Any:

@@ -40,16 +40,20 @@ EVAL_ONLY: Final = (b"replicate_commands", b"breakpoint", b"debug")
 #: Callbacks used only by the sandbox.
 _OWN: Final = (
     b"take", b"poll", b"speaks_resp3", b"format_double", b"memfind", b"rewrite", b"register_function",
-    b"check_time_soon", b"no_memory",
+    b"check_time_soon", b"no_memory", b"is_counted",
 )  # fmt: skip
 #: These callbacks check Lua's memory themselves, or take none of it. All others are called only if there is room.
-_UNCHECKED: Final = (b"call", b"pcall", b"take", b"poll", b"speaks_resp3", b"memfind", b"check_time_soon", b"no_memory")
+_UNCHECKED: Final = (
+    b"call", b"pcall", b"take", b"is_counted", b"poll", b"speaks_resp3", b"memfind", b"check_time_soon", b"no_memory",
+)  # fmt: skip
 
 #: Strings up to this size always fit (``memory.RESERVE``).
 _SMALL: Final = 16384
 
 _NOT_WORDS: Final = ReplyError("ERR Lua redis lib command arguments must be strings or integers")
 _NO_WORDS: Final = ReplyError("ERR Please specify at least one argument for this redis lib call")
+#: No command has made these errors, so they are counted only if they become the script's reply.
+_BAD_ARGUMENTS: Final = (_NOT_WORDS, _NO_WORDS)
 #: Passing this text to Lua takes no memory, because ``sandbox.lua`` has the same string.
 NO_MEMORY: Final = ReplyError("ERR not enough memory: the script needs more than lua-memory-limit allows")
 
@@ -69,6 +73,7 @@ class Api:
         self._table = table
         self._memory = memory
         self._text = b""
+        self._is_counted = False  #: whether INFO errorstats already includes the error with that text
 
     def connect(self, port: ScriptPort) -> None:
         """Send the calls of scripts to this engine."""
@@ -81,8 +86,8 @@ class Api:
 
     # ---- errors
 
-    def _raise(self, error: ReplyError) -> NoReturn:
-        self._text = error_bytes(error)
+    def _raise(self, error: ReplyError, *, is_counted: bool = False) -> NoReturn:
+        self._text, self._is_counted = error_bytes(error), is_counted
         self.raised.__traceback__ = None
         raise self.raised
 
@@ -94,6 +99,10 @@ class Api:
         """The text that a script gets in place of an exception."""
         text = self._text if exception is self.raised else error_bytes(ReplyError(f"ERR internal error: {exception!r}"))
         return text if self._memory.has_room(len(text)) else error_bytes(NO_MEMORY)
+
+    def is_counted(self, exception: BaseException) -> bool:
+        """Whether an exception stands for the error of a command, which was counted when the command made it."""
+        return exception is self.raised and self._is_counted
 
     # ---- commands
 
@@ -112,7 +121,7 @@ class Api:
         if reply is None:
             return None if self.resp3 else False
         if isinstance(reply, ReplyError):
-            self._raise(reply)
+            self._raise(reply, is_counted=reply not in _BAD_ARGUMENTS)
         return self._given(reply)
 
     def pcall(self, *words: Any) -> Any:
@@ -122,6 +131,8 @@ class Api:
         reply = self._perform(words)
         if type(reply) is int:
             return reply
+        if type(reply) is ReplyError and reply in _BAD_ARGUMENTS:
+            return self._table({b"err": error_bytes(reply)})
         return self._given(reply)
 
     def _given(self, reply: Any) -> Any:

@@ -155,7 +155,7 @@ end
 --- An error as a script may see it. What redis.call has raised becomes a table.
 local function caught(e)
   if is_exception(e) then
-    return {err = take(e), ignore_error_stats_update = true}
+    return {err = take(e), ignore_error_stats_update = py.is_counted(e) or nil}
   end
   return e
 end
@@ -848,11 +848,15 @@ local function code_of(text)
   return code and #code < 31 and code or "ERR"
 end
 
+local function note_error(code)
+  error_codes = error_codes or {}
+  error_codes[#error_codes + 1] = code
+end
+
 local function encode_table(out, n, t, resp3, depth)
   local field = rawget(t, "err")
   if type(field) == "string" then
-    error_codes = error_codes or {}
-    error_codes[#error_codes + 1] = rawget(t, "ignore_error_stats_update") == true and "" or code_of(field)
+    note_error(rawget(t, "ignore_error_stats_update") == true and "" or code_of(field))
     out[n + 1] = "-" .. one_c_line(field) .. CRLF
     return n + 1
   end
@@ -911,6 +915,7 @@ end
 function encode(out, n, value, resp3, depth)
   local kind = type(value)
   if depth > DEPTH then
+    note_error("ERR")
     out[n + 1] = "-ERR reached lua stack limit\r\n"
     return n + 1
   end

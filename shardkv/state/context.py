@@ -288,6 +288,8 @@ class Context(Call):
     def _put(self, slot: int, key: bytes, value: Value) -> None:
         db = self.db
         held = db.values[slot]
+        if key in db.tally.unweighed:
+            db.note_peak(held, key)
         old = held.put(key, value)
         if old is None:
             db.grown(slot, len(held))

@@ -121,6 +121,7 @@ class Commands:
             if scripted:
                 ctx.in_script = False
         seconds = self._time.stopwatch() - started
+        ctx.db.tally.accounting.note_peak()
         if isinstance(reply, ReplyError):
             stats.failed += 1
             if type(reply) is not ScriptError or not reply.counted:

@@ -199,7 +199,7 @@ class Session:
     @property
     def is_notable(self) -> bool:
         """Whether INFO has to look at this client, because no running total covers its state."""
-        buffers = self.query_pending or self.unsent or self.unsent_peak
+        buffers = self.query_pending or self.unsent
         pinning = self.blocked is not None and self.blocked.pinning
         return bool(buffers or pinning or self.postponed or self.is_replica) and not self.closed
 

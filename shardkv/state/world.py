@@ -40,9 +40,6 @@ class Facts(TypedDict):
     run_id: str  #: 40 hexadecimal digits, new at every start
     started: int
     rss: int
-    rss_peak: int
-    rss_peak_at: int  #: when it was reached
-    rss_startup: int
     memory_total: int  #: of the machine
     cpu_user: float
     cpu_sys: float

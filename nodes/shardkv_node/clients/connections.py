@@ -122,9 +122,7 @@ class Connections:
     def watch(self, connection: Connection) -> None:
         """Enforce a client's output limit, and update the events that it is polled for."""
         session = connection.session
-        if session.unsent > session.unsent_peak:
-            session.unsent_peak = session.unsent
-            self._stats.peak_output = max(self._stats.peak_output, session.unsent)
+        session.unsent_peak = max(session.unsent_peak, session.unsent)
         limits = self._engine.clients.limits
         limits.weigh(session)
         connection.count_unsent()
@@ -160,6 +158,7 @@ class Connections:
         )
         with contained(self._log, "=== BUG: replicas and the AOF may lack a change. Propagating it"):
             self._engine.recover(session)
+        self._stats.count_error("ERR")
         session.out.append(b"-ERR internal error\r\n")
         session.close_after_reply = True
 

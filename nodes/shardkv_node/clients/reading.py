@@ -63,6 +63,7 @@ class Reader:
         if connection.partial_request:
             data = connection.partial_request + data
             connection.partial_request = b""
+            self._engine.clients.limits.note_input(len(data))
         session, fast_path = connection.session, self._engine.fast_path
         # The fast path is not reentrant, and a busy script serves other clients from inside it.
         if (
@@ -155,6 +156,7 @@ class Reader:
         requests = parser.feed(data)
         was_pending = session.query_pending
         if was_pending and requests:
+            self._engine.clients.limits.note_input(was_pending + len(data))
             session.query_pending = parser.pending  # Eviction must not make room for a stored value a second time.
             self._engine.clients.limits.weigh(session)
         if len(requests) > BATCH:
@@ -209,6 +211,7 @@ class Reader:
         self._stats.protocol_faults += 1
         self._log("verbose", f"Protocol error ({fault}) from client: id={session.id} addr={session.address}")
         if not session.close_after_reply:
+            self._stats.count_error("ERR")
             session.out.append(encode(ReplyError(f"ERR {fault}"), session.resp3))
             session.close_after_reply = True
 

@@ -558,6 +558,7 @@ cdef class Rounds(ClientTable):
         if got <= 0:
             return False
         memcpy(room, start, size)
+        self.engine.clients.limits.note_input(size + got)
         self.clients[fd].streak = 0
         self.add_turn(fd, room, size + got)
         self.run_batch()

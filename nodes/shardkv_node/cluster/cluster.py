@@ -212,6 +212,7 @@ class ClusterNode:
         self._forwarder = RequestForwarder(
             self._reactor,
             self._config,
+            self._engine.statistics.stats,
             views=lambda: self.view,
             dialler=self.dialler,
             log=self._log,

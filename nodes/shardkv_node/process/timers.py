@@ -150,17 +150,15 @@ async def sweep_clients(reactor: Reactor) -> None:
 
 
 async def watch_memory(engine: Engine, reactor: Reactor) -> None:
-    """Measure the memory beside the keys, and continue any unfinished eviction. A node that is far from ``maxmemory``
-    measures less often."""
+    """Measure the memory beside the keys, for ``maxmemory`` and for the peak, and continue any unfinished eviction. A
+    node that is not near a limit measures less often."""
 
     def rest() -> Rest:
-        if not engine.config.maxmemory:
-            return UNTIL_WOKEN
-        return Rest(under_requests=0.0) if 2 * engine.keys.memory.footprint.used > engine.config.maxmemory else _SOON
+        is_near = 0 < engine.config.maxmemory < 2 * engine.keys.memory.footprint.used
+        return Rest(under_requests=0.0) if is_near else _SOON
 
     def needs_room() -> bool:
-        if engine.config.maxmemory:
-            engine.keys.memory.measure()
+        engine.keys.memory.measure()
         return engine.keys.memory.deadline is not None
 
     while True:

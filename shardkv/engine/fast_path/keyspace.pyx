@@ -9,8 +9,8 @@ from libc.string cimport memcmp, memcpy
 from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.table.compact cimport (
     AS_OBJECT, Accounting, Entry, KeyTable, Lookup, Tally, counted_bytes, delete_entry, expiry_of, find_entry, is_due,
-    is_near_limit, note_change, object_of, prefetch_keys, set_expiry, store_bytes, store_embedded, value_of,
-    value_size_of, view_value, weigh_later,
+    is_near_limit, note_change, note_peak, object_of, prefetch_keys, set_expiry, store_bytes, store_embedded,
+    value_of, value_size_of, view_value, weigh_later,
 )
 from ...values.pack_format cimport AS_TIMED_HASH
 from .borrowed cimport PyBytes_CheckExact, Py_None
@@ -339,8 +339,11 @@ cdef class Keyspace(Output):
         return self.check_memory()
 
     cdef int check_memory(self) except -1:
-        """Call ``MemoryLimit.check`` after a request, if that is due."""
-        if self.accounting != NULL and is_due(<Accounting>self.accounting):
+        """After a request, note the peak of memory, and call ``MemoryLimit.check`` if that is due."""
+        if self.accounting == NULL:
+            return 0
+        note_peak(<Accounting>self.accounting, 0)
+        if is_due(<Accounting>self.accounting):
             self.engine.keys.memory.check()
             self.stale |= is_near_limit(<Accounting>self.accounting)
         return 0

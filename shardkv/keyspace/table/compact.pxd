@@ -63,6 +63,7 @@ cdef class Accounting:
     cdef readonly double limit, early_limit
     cdef readonly Py_ssize_t waiting
     cdef Py_ssize_t may_wait
+    cdef int64_t peak
 
 
 @cython.final
@@ -102,6 +103,10 @@ cdef void prefetch_keys(Lookup *lookups, int count) noexcept
 
 cdef inline int64_t counted_bytes(Accounting accounting) noexcept:
     return accounting.keys.bytes + accounting.tables.bytes
+
+
+cdef inline void note_peak(Accounting accounting, int64_t unfreed) noexcept:
+    accounting.peak = max(accounting.peak, counted_bytes(accounting) + unfreed)
 
 
 cdef inline bint is_due(Accounting accounting) noexcept:

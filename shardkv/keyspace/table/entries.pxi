@@ -191,6 +191,8 @@ cdef object check_out(KeyTable table, bytes key, Entry *entry):
     if entry.kind > AS_OBJECT:
         entry = store_value(table, as_key(key), value, NULL)
         table.tally.checked_out.append(key)
+    elif entry.kind == AS_OBJECT and table.tally.accounting.waiting:
+        weigh_quickly(table, entry)  # The peak of memory must have what the last command has added.
     if entry.kind == AS_OBJECT and type(value) is not bytes:
         weigh_later(table, key)
     return value

@@ -25,6 +25,14 @@ cdef class Accounting:
     def due(self):
         return is_due(self)
 
+    def note_peak(self, int64_t unfreed=0):
+        note_peak(self, unfreed)
+
+    def take_peak(self):
+        note_peak(self, 0)
+        peak, self.peak = self.peak, 0
+        return peak
+
 
 @cython.final
 cdef class Tally:

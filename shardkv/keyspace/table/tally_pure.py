@@ -28,12 +28,13 @@ _SAMPLES: Final = 256
 class Accounting:
     """The memory of all keys of an engine, in bytes. Tables refer to it, so it must not refer to the engine."""
 
-    __slots__ = ("early_limit", "limit", "used", "waiting")
+    __slots__ = ("_peak", "early_limit", "limit", "used", "waiting")
 
     def __init__(self) -> None:
         self.used = 0  #: keys and values
         self.waiting = 0  #: the number of unweighed keys
         self.limit = self.early_limit = inf
+        self._peak = 0
 
     def set_limits(self, limit: float, early_limit: float) -> None:
         """Set the most ``size``, and a slightly lower one for evicting ahead of a batch of writes."""
@@ -53,6 +54,15 @@ class Accounting:
     def due(self) -> bool:
         """Whether keys have to be weighed now, or the limit is exceeded."""
         return self.waiting > (MAY_WAIT if self.limit == inf else 0) or self.used > self.limit
+
+    def note_peak(self, unfreed: int = 0) -> None:
+        """Call this after each command. ``unfreed``: the bytes of values that have just been deleted."""
+        self._peak = max(self._peak, self.used + unfreed)
+
+    def take_peak(self) -> int:
+        """The largest ``size`` that was noted since the last call, or the present one."""
+        peak, self._peak = max(self._peak, self.used), 0
+        return peak
 
 
 class Tally:

@@ -5,14 +5,16 @@ The node calls ``weigh`` whenever a buffer changes. All sizes are bytes.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING, Final
 
+from ...observation.recent_maximum import RecentMaximum
 from ..session import SESSION_BYTES
 from .output_memory import OutputMemory
 
 if TYPE_CHECKING:
     from ...config import Config
+    from ..batch_time import BatchTime
     from ..session import Session
     from ..statistics.stats import Stats
     from ..world import World
@@ -33,11 +35,26 @@ _LEAST: Final = 128 * 1024
 class ClientLimits:
     """The limits of one engine's clients."""
 
-    __slots__ = ("_config", "_queues", "_sessions", "_stats", "_weights", "_world", "output", "total")
+    __slots__ = (
+        "_config",
+        "_largest_input",
+        "_largest_output",
+        "_queues",
+        "_sessions",
+        "_stats",
+        "_time",
+        "_weights",
+        "_world",
+        "output",
+        "total",
+    )
 
-    def __init__(self, config: Config, world: World, stats: Stats, sessions: dict[int, Session]) -> None:
+    def __init__(
+        self, config: Config, world: World, time: BatchTime, stats: Stats, sessions: dict[int, Session]
+    ) -> None:
         self._config = config
         self._world = world
+        self._time = time
         self._stats = stats
         self._sessions = sessions
         self._weights: dict[Session, int] = {}  #: only clients with non-empty buffers
@@ -45,6 +62,7 @@ class ClientLimits:
         self._queues: dict[Session, tuple[int, int, int]] = {}
         self.total = 0  #: of all buffers, as if clients shared no output
         self.output = OutputMemory()
+        self._largest_input, self._largest_output = RecentMaximum(), RecentMaximum()
 
     # ---- one client
 
@@ -131,8 +149,28 @@ class ClientLimits:
         if weight:
             self._weights[session] = weight
             session.notable.add(session)
+            self._note_buffers(session)
         else:
             self._weights.pop(session, None)
+
+    def _note_buffers(self, session: Session) -> None:
+        if session.query_pending:
+            self.note_input(session.query_pending)
+        if session.unsent:
+            self._largest_output.note(session.unsent, self._time.now // 1000)
+
+    def note_input(self, size: int) -> None:
+        """A client's query buffer holds this much, if only for a moment."""
+        self._largest_input.note(size, self._time.now // 1000)
+
+    def largest_buffers(self, notable: Collection[Session]) -> tuple[int, int]:
+        """The largest query buffer and the largest output buffer of the last seconds. ``notable``: the clients that
+        have a buffer now."""
+        now = self._time.now // 1000
+        return (
+            max([self._largest_input.at(now), *(session.query_pending for session in notable)]),
+            max([self._largest_output.at(now), *(session.unsent for session in notable)]),
+        )
 
     def _queue_overhead(self, session: Session) -> int:
         """What the objects of the requests in MULTI take beside the bytes of their arguments."""
@@ -160,6 +198,7 @@ class ClientLimits:
 
     def forget(self, session: Session) -> None:
         """Drop a disconnected client."""
+        self._note_buffers(session)
         self.total -= self._weights.pop(session, 0)
         self._queues.pop(session, None)
 

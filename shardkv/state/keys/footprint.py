@@ -2,7 +2,8 @@
 
 It is the sum of the keys with their tables, which are counted as they change (``keyspace/table/tally_pure.py``), of
 deleted values that are not freed yet, and of what lies beside them: buffers, the backlog, schedules, scripts, indexes
-and the keys that clients cache. Those are added up here, periodically.
+and the keys that clients cache. Those are added up here, periodically. So the peak of the keys is exact,
+and that of the rest is sampled.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from typing import Final
 from ...keyspace.slot_tables import DENSE_BYTES
 from ...replication.history import History
 from ...replication.primary import Primary
+from ..batch_time import BatchTime
 from ..clients.limits import ClientLimits
 from ..clients.sessions import Sessions
 from ..readiness import Readiness
@@ -29,6 +31,7 @@ class Footprint:
     def __init__(
         self,
         readiness: Readiness,
+        time: BatchTime,
         sessions: Sessions,
         history: History,
         primary: Primary,
@@ -36,6 +39,7 @@ class Footprint:
         limits: ClientLimits,
     ) -> None:
         self._readiness = readiness
+        self._time = time
         self._sessions = sessions
         self._history = history
         self._primary = primary
@@ -44,6 +48,8 @@ class Footprint:
         self.overheads: list[Callable[[], int]] = []  #: the bytes held by scripts, services and other parts
         self.beside = STARTUP  #: what counts against the limit, other than keys and their tables
         self._buffers = 0  #: the total of the clients' buffers at the last measurement
+        self.peak = 0  #: the most that ``used`` has been
+        self.peak_at = 0  #: when that was measured, in Unix milliseconds
 
     @property
     def used(self) -> int:
@@ -65,8 +71,8 @@ class Footprint:
         return self._buffers - self._limits.total
 
     def measure(self) -> None:
-        """Bring ``beside`` up to date."""
-        backlog = self._history.backlog
+        """Bring ``beside`` and ``peak`` up to date."""
+        backlog, before = self._history.backlog, self.beside
         self.beside = (
             STARTUP
             + sum(database.layout_bytes for database in self._databases.opened if database.index and database.size)
@@ -77,3 +83,6 @@ class Footprint:
             + sum(size() for size in self.overheads)
         )
         self._buffers = self._limits.total
+        peak = max(self.used, self._databases.accounting.take_peak() + min(before, self.beside))
+        if peak > self.peak:
+            self.peak, self.peak_at = peak, self._time.now

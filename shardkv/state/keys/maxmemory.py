@@ -139,7 +139,7 @@ class MemoryLimit:
             self.alarm()
 
     def measure(self) -> None:
-        """Measure the memory other than keys. A node does that up to ten times a second while there is a limit."""
+        """Measure the memory other than keys. A node does that up to ten times a second."""
         accounting = self.accounting
         self._databases.settle()
         self.footprint.measure()

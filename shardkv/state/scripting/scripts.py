@@ -306,15 +306,9 @@ class Scripts:
         """The reply for a table that the sandbox has encoded. Counts the errors in it."""
         _, data, codes = result
         if codes is not None:
-            self._count_errors(ctx.command, codes.decode("utf-8", "surrogateescape"))
+            self._stats.by_command[ctx.command.name].failed += 1
+            self._stats.count_script_errors(codes)
         return Encoded(data)
-
-    def _count_errors(self, command: Command, codes: str) -> None:
-        """Count the errors in a script's return value."""
-        self._stats.by_command[command.name].failed += 1
-        for code in codes.split(" "):
-            if code:
-                self._stats.count_error(code)
 
     def _prepare(self, run: Running) -> None:
         """Check whether a script with these flags may start. Raises ReplyError."""

@@ -82,7 +82,6 @@ class Stats:
     output_limit_disconnections: int = 0
     query_limit_disconnections: int = 0
     evicted_clients: int = 0
-    peak_output: int = 0
     replication_bytes_in: SharedField[int] = 0
     replication_bytes_out: SharedField[int] = 0
     reads: SharedField[int] = 0
@@ -123,6 +122,18 @@ class Stats:
             code = one_word(code).replace(":", "_") if len(code) <= _CODE_MAX else "ERR"
         if code in self.errors or len(self.errors) < ERROR_CODES_MAX:
             self.errors[code] = self.errors.get(code, 0) + 1
+
+    def count_if_error(self, reply: bytes) -> bytes:
+        """Count an encoded reply that this node has made, if it is an error. Returns the reply."""
+        if reply.startswith(b"-"):
+            self.count_error(reply[1:].split(maxsplit=1)[0].decode("utf-8", "surrogateescape"))
+        return reply
+
+    def count_script_errors(self, codes: bytes) -> None:
+        """Count the errors in a script's return value, whose codes ``Sandbox.run`` lists."""
+        for code in codes.split(b" "):
+            if code:
+                self.count_error(code.decode("utf-8", "surrogateescape"))
 
     @property
     def has_rates(self) -> bool:

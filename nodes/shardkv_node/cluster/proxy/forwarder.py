@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from shardkv.cluster.topology.view import ClusterView
     from shardkv.config import Config
     from shardkv.state.session import Session
+    from shardkv.state.statistics.stats import Stats
 
     from ...clients.reactor import Reactor
     from ..dialling import Dialler
@@ -83,6 +84,7 @@ class RequestForwarder:
         self,
         reactor: Reactor,
         config: Config,
+        stats: Stats,
         views: Callable[[], ClusterView],
         dialler: Dialler,
         log: Callable[[str, str], None],
@@ -91,6 +93,7 @@ class RequestForwarder:
         self._reactor = reactor
         reactor.send_forwarded = self._flush
         self._config = config
+        self._stats = stats
         self._views = views
         self.pool = Pool(reactor, views, dialler, self.watching)
         self._log = log
@@ -222,6 +225,8 @@ class RequestForwarder:
             del self._jobs[job.session]
         job.plan.close()
         if not job.alone:
+            if reply is _DOWN or reply is _UNBLOCKED:  # Another node has counted any other error.
+                self._stats.count_if_error(reply)
             job.done(reply)
 
     @property

@@ -24,11 +24,11 @@ _LINK_BYTES: Final = 1000
 
 def memory(ctx: Context, facts: Facts) -> Fields:
     """The fields of the section."""
-    rss, startup = facts["rss"], facts["rss_startup"]
+    rss, footprint = facts["rss"], ctx.keys.memory.footprint
     used, dataset, overhead = in_use(ctx)
     pages = heap.figures()
     active, resident = used + pages.active - pages.allocated, used + pages.resident - pages.allocated
-    peak = max(facts["rss_peak"] - startup, used)
+    peak = footprint.peak
     limit = ctx.config.maxmemory
     pending = freed = 0
     for database in ctx.keys.databases.opened:
@@ -41,7 +41,7 @@ def memory(ctx: Context, facts: Facts) -> Fields:
         ("used_memory_rss_human", human(rss)),
         ("used_memory_peak", peak),
         ("used_memory_peak_human", human(peak)),
-        ("used_memory_peak_time", facts["rss_peak_at"] // 1000),
+        ("used_memory_peak_time", footprint.peak_at // 1000),
         ("used_memory_peak_perc", two_decimals(100 * used / peak if peak else 0) + "%"),
         ("used_memory_overhead", overhead),
         ("used_memory_startup", STARTUP),

@@ -423,7 +423,7 @@ class Machine:
                 now = self._ctx.time.now
                 since = now if request.timeout is not None and now - tried > host.patience // 2 else since
                 if now - since > host.patience:
-                    outcome = Outcome(End.DONE, reply=SHARD_DOWN)
+                    outcome = Outcome(End.DONE, reply=self._ctx.statistics.stats.count_if_error(SHARD_DOWN))
                     return
                 yield from host.sleep(RETRY_MS)
                 if client.request.timeout:
@@ -452,7 +452,9 @@ class Machine:
     def _run_job(self, job: Job, token: bytes, channel: Session | None) -> Waits[Outcome]:
         self._jobs[token] = (job, channel)
         try:
-            return (yield from job.run())
+            outcome = yield from job.run()
+            self._ctx.statistics.stats.count_if_error(outcome.reply or b"")  # It is no command's reply.
+            return outcome
         finally:
             del self._jobs[token]
 

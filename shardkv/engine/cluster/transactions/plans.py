@@ -153,7 +153,7 @@ def _run_without_keys(transaction: Transaction, call: Call) -> bytes:
     try:
         return encode(call.command.run(ctx, call.words), call.resp3)
     except ReplyError as error:
-        return encode_error(error.text)
+        return ctx.statistics.stats.count_if_error(encode_error(error.text))
 
 
 # ---- with copies of foreign keys

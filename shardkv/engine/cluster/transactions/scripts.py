@@ -25,6 +25,7 @@ from ....resp.encoder import encode, encode_error
 from ....resp.numbers import parse_int
 from ....resp.replies import OK
 from ....resp.reply_parser import parse_reply
+from ....scripting.failure import ScriptError
 from ....scripting.shebang import ScriptFlags
 from ....state.scripting.confinement import can_be_taken_over
 from ....state.scripting.running import Running
@@ -94,9 +95,9 @@ class Scripts:
             transaction.script_since = host.ctx.time.now
             interpreter.keeps_state = transaction.slot >= 0 and self._confined_runs.get(source.name, 0) >= 0
             result = yield from _ScriptRun(transaction, call, source, session, interpreter, self._steps).run()
-            return result[1] if type(result) is tuple else encode(result, call.resp3)
+            return self._reply_of(result, call.resp3)
         except ReplyError as error:
-            return encode_error(error.text)
+            return self._reply_of(error.as_reply(), call.resp3)
         finally:
             transaction.script_since = None
             if interpreter is not None:
@@ -104,6 +105,17 @@ class Scripts:
                 pool.put_back(interpreter)
                 while interpreter.log_lines:
                     host.ctx.world.log(*interpreter.log_lines.pop(0))
+
+    def _reply_of(self, result: Any, resp3: bool) -> bytes:
+        """Encode what ``Sandbox.run`` returns, and count the errors that no command has counted."""
+        stats = self._host.ctx.statistics.stats
+        if type(result) is tuple:
+            reply: bytes = result[1]
+            stats.count_script_errors(result[2] or b"")
+            return reply
+        if isinstance(result, ReplyError) and not (type(result) is ScriptError and result.counted):
+            stats.count_error(result.code)
+        return encode(result, resp3)
 
     def _record_behaviour(self, name: str, transaction: Transaction) -> None:
         if transaction.wants_to_write:
