@@ -17,7 +17,7 @@ from .feed import ChangeFeed
 from .key_usage import LFU_START, Frequency, Recency
 from .lazy_free import LONG, Freeing
 from .size_estimate import STRINGS
-from .slot_tables import NO_SLOTS, SlotTables
+from .slot_tables import NO_SLOTS, UNMAPPED_MOST, SlotTables
 from .slots import SLOT_COUNT, key_slot
 from .table import Accounting, KeyTable
 from .table import Value as Value
@@ -48,6 +48,7 @@ class Database(SlotTables):
         "index",
         "now",
         "observed",
+        "requests",
         "served",
     )
 
@@ -63,6 +64,7 @@ class Database(SlotTables):
         self.now: SharedField[int] = 0  #: keys expire before this: the batch's time, or 0 if another node decides
         self.clock: SharedField[int] = 0  #: the batch's time in seconds
         self.dirty: SharedField[int] = 0
+        self.requests: SharedField[int] = 0  #: those on the fast path since ``Databases.note_use``
         #: hashes and sets with expiring fields or members, each with a time no later than the first
         self.hash_times = Deadlines()
         self.blessed: SharedField[Blessings] = Blessings()
@@ -190,7 +192,8 @@ class Database(SlotTables):
         """Set or (None) clear the expiry time of a key that exists."""
         slot = key_slot(key)
         if change := self.values[slot].expire_at(key, at):
-            self.volatile[slot] = 1
+            if self._volatile is not NO_SLOTS:
+                self._volatile[slot] = 1
             self.expiring += change
 
     def note_fields(self, key: bytes, first: int) -> None:
@@ -270,9 +273,9 @@ class Database(SlotTables):
         self.clear()
         other.settle()
         other.tally.join(self.accounting)
-        for name in ("tally", "values", "access", "size", "filled", "live", "place", "occupied", "checked_out"):
+        for name in ("tally", "values", "access", "size", "filled", "live", "place", "_occupied", "checked_out"):
             setattr(self, name, getattr(other, name))
-        self.expiring, self.volatile = other.expiring, other.volatile
+        self.expiring, self._volatile = other.expiring, other._volatile
         self.hash_times, self.extended = other.hash_times, other.extended
         self.blessed = other.blessed
         if type(self.usage) is type(other.usage):
@@ -304,16 +307,18 @@ class Database(SlotTables):
         assert all(isinstance(self.view(key), TimedCollection) for key in self.hash_times)
         assert all(self.view(key) is not None for key in self.blessed)
         assert all(type(self.view(key)) in EXTENDED_TYPES for key in self.extended)
-        assert self.occupied.count(1) == len(self.live)
+        occupied, volatile = self.occupied, self.volatile
+        assert occupied.count(1) == len(self.live)
+        assert self.has_maps or len(self.live) <= UNMAPPED_MOST
         assert 1 not in NO_SLOTS
         assert self.size == sum(len(self.values[slot]) for slot in self.live)
         assert self.expiring == sum(self.values[slot].expiring for slot in self.live)
         for place, slot in enumerate(self.live):
             table = self.values[slot]
             table.check()
-            assert self.place[slot] == place
-            assert self.occupied[slot]
-            assert self.volatile[slot] or not table.expiring
+            assert not self.has_maps or self.place[slot] == place
+            assert occupied[slot]
+            assert volatile[slot] or not table.expiring
             assert all(key_slot(key) == slot for key in table)
 
 

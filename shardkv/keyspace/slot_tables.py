@@ -18,9 +18,11 @@ if TYPE_CHECKING:
 
     from .key_usage import Usage
 
-#: The maps by slot of all databases that have had no key yet. Nothing may write to them.
+#: Stands for the maps by slot of a database that has none. Nothing may write to it.
 NO_SLOTS: Final = bytearray(SLOT_COUNT)
 _NO_PLACES: Final = array("H")
+#: A sparse database has no maps while at most this many slots hold keys. It searches ``live`` instead.
+UNMAPPED_MOST: Final = 64
 #: The bytes of a dense database without keys, of the maps by slot, and of one slot of a sparse database.
 DENSE_BYTES: Final = getsizeof(KeyTable(Tally())) * SLOT_COUNT
 _MAPS_BYTES: Final = 4 * SLOT_COUNT
@@ -31,18 +33,18 @@ class SlotTables:
     """The base of ``Database``. Code that changes a table directly must report it by ``grown`` or ``emptied``."""
 
     __slots__ = (
+        "_occupied",
+        "_volatile",
         "access",
         "checked_out",
         "filled",
         "hidden",
         "live",
-        "occupied",
         "place",
         "size",
         "tally",
         "usage",
         "values",
-        "volatile",
     )
 
     values: SharedField[list[KeyTable]]  #: by slot
@@ -58,9 +60,8 @@ class SlotTables:
         self.filled: SharedField[int] = 0  #: the most keys that a slot has had, for weighting random picks
         self.live: SharedField[list[int]] = []  #: the slots that hold keys, in no order
         self.place: SharedField[array[int]] = _NO_PLACES  #: by slot: its index in ``live``
-        self.occupied: SharedField[bytearray] = NO_SLOTS  #: by slot: 1 if it holds keys
-        #: by slot: 1 if it may have keys with an expiry; the expire cycle resets it
-        self.volatile: SharedField[bytearray] = NO_SLOTS
+        self._occupied: SharedField[bytearray] = NO_SLOTS
+        self._volatile: SharedField[bytearray] = NO_SLOTS
         #: under the LRU, LRM and LFU policies; otherwise there is only ``access``
         self.usage: SharedField[Usage | None] = None
 
@@ -82,23 +83,18 @@ class SlotTables:
     @property
     def layout_bytes(self) -> int:
         """The memory that the layout takes while there are keys, without the unused tables of a sparse one."""
-        return DENSE_BYTES if self.is_dense else _MAPS_BYTES + _SPARSE_SLOT_BYTES * len(self.live)
-
-    @property
-    def has_unused_maps(self) -> bool:
-        """Whether it has lost its last key since ``allocate_maps``."""
-        return not self.live and self.occupied is not NO_SLOTS
+        return DENSE_BYTES if self.is_dense else _MAPS_BYTES * self.has_maps + _SPARSE_SLOT_BYTES * len(self.live)
 
     def make_dense(self) -> None:
         """Give every slot its table."""
         if not self.is_dense:
             self._move_to(self._new_tables(), [0] * SLOT_COUNT)
+            self.allocate_maps()
 
     def make_sparse(self) -> None:
         """Free the tables of empty slots. No other code may hold one at this time."""
         self._move_to(*sparse_tables(self.tally))
-        if not self.live:
-            self._release_maps()
+        self.trim_maps()
 
     def _move_to(self, tables: list[KeyTable], access: list[int]) -> None:
         for slot in self.live:
@@ -106,14 +102,47 @@ class SlotTables:
         self._set_tables(tables)
         self.access = access
 
+    # ---- maps by slot
+
+    @property
+    def has_maps(self) -> bool:
+        """Whether ``place``, ``occupied`` and ``volatile`` are kept. They take 64 KB, however few keys there are."""
+        return self._occupied is not NO_SLOTS
+
+    @property
+    def has_unused_maps(self) -> bool:
+        """Whether it has lost most keys since it got its maps."""
+        return self.has_maps and len(self.live) <= UNMAPPED_MOST // 2
+
+    @property
+    def occupied(self) -> bytearray:
+        """By slot: 1 if it holds keys. It is valid until a slot gets its first key or loses its last."""
+        return self._occupied if self.has_maps or not self.live else _map_of(self.live)
+
+    @property
+    def volatile(self) -> bytearray:
+        """By slot: 1 if it may have keys with an expiry. A reader may reset that for a slot that has none."""
+        return self._volatile if self.has_maps else _map_of(slot for slot in self.live if self.values[slot].expiring)
+
+    def holds(self, slot: int) -> bool:
+        """Whether a slot has keys."""
+        return bool(self._occupied[slot]) if self.has_maps else slot in self.live
+
     def allocate_maps(self) -> None:
-        """Call before writing to ``place``, ``occupied`` or ``volatile``. ``grown`` does."""
-        if self.occupied is NO_SLOTS:
+        """Keep the maps from now on."""
+        if not self.has_maps:
+            self._occupied, self._volatile = _map_of(self.live), self.volatile
             self.place = array("H", bytes(2 * SLOT_COUNT))
-            self.occupied, self.volatile = bytearray(SLOT_COUNT), bytearray(SLOT_COUNT)
+            for place, slot in enumerate(self.live):
+                self.place[slot] = place
+
+    def trim_maps(self) -> None:
+        """Free the maps if a sparse database has few keys."""
+        if len(self.live) <= UNMAPPED_MOST and not self.is_dense:
+            self._release_maps()
 
     def _release_maps(self) -> None:
-        self.place, self.occupied, self.volatile = _NO_PLACES, NO_SLOTS, NO_SLOTS
+        self.place, self._occupied, self._volatile = _NO_PLACES, NO_SLOTS, NO_SLOTS
 
     # ---- changes
 
@@ -144,15 +173,21 @@ class SlotTables:
         if count > self.filled:
             self.filled = count
         if count == 1:
-            self.allocate_maps()
-            self.place[slot] = len(self.live)
             self.live.append(slot)
-            self.occupied[slot] = 1
+            if self._occupied is not NO_SLOTS:
+                self.place[slot] = len(self.live) - 1
+                self._occupied[slot] = 1
+            elif self.is_dense or len(self.live) > UNMAPPED_MOST:
+                self.allocate_maps()
 
     def emptied(self, slots: Iterable[int]) -> None:
         """The last key of each of these slots was removed."""
-        live, place, occupied = self.live, self.place, self.occupied
+        live, place, occupied = self.live, self.place, self._occupied
         for slot in slots:
+            if occupied is NO_SLOTS:
+                live[live.index(slot)] = live[-1]
+                live.pop()
+                continue
             occupied[slot] = 0
             last = live.pop()
             if last != slot:
@@ -232,3 +267,10 @@ class SlotTables:
             if rng.random() * self.filled < len(table):
                 break
         return table.sample(rng, 1, False)[0]
+
+
+def _map_of(slots: Iterable[int]) -> bytearray:
+    flags = bytearray(SLOT_COUNT)
+    for slot in slots:
+        flags[slot] = 1
+    return flags

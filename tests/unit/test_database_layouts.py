@@ -7,13 +7,25 @@ from random import Random
 
 import pytest
 
+from shardkv.config import Config
+from shardkv.keyspace.slot_tables import UNMAPPED_MOST
+from shardkv.state.keys.databases import BUSY_SECONDS
 from tests.properties.test_fast_path import FastPathClient
 from tests.support.engine_client import EngineClient
 
 
 def adapt(kv: EngineClient) -> None:
-    while kv.engine.keys.databases.adapt_layouts(kv.engine.config.maxmemory):
+    kv.engine.keys.databases.note_use(kv.engine.config.maxmemory)
+    while kv.engine.keys.databases.adapt_layouts():
         pass
+
+
+def keep_busy(kv: EngineClient) -> None:
+    kv.pipeline(*[["GET", "k"]] * 600)
+
+
+def let_rest(kv: EngineClient) -> None:
+    kv.world.sleep(BUSY_SECONDS)
 
 
 def used_memory(kv: EngineClient) -> int:
@@ -31,9 +43,11 @@ def test_empty_databases_take_no_memory(emptied_by: list[str] | None) -> None:
             kv.pipeline(["SELECT", index], ["DBSIZE"], ["SCAN", 0], *(["GET", key] for key in range(100)))
             if emptied_by:
                 kv.pipeline(["SET", "k", 1, "EX", 100])
+                keep_busy(kv)
                 adapt(kv)
                 assert kv.db.is_dense
                 kv.pipeline(emptied_by)
+        let_rest(kv)
         adapt(kv)
         allocated, _ = tracemalloc.get_traced_memory()
     finally:
@@ -71,3 +85,60 @@ def test_a_database_answers_the_same_while_its_layout_changes(seed: int) -> None
             dense.wait(10)
             changing.wait(10)
     changing.db.check()
+
+
+@pytest.mark.parametrize("maxmemory", ["0", "100mb", "10gb"])
+def test_one_key_in_each_of_many_databases_takes_little_memory(maxmemory: str) -> None:
+    config = Config()
+    config.assign(Config.databases, 1025)
+    kv = FastPathClient(config=config)
+    kv("CONFIG", "SET", "maxmemory", maxmemory, "maxmemory-policy", "allkeys-lru")
+    before = used_memory(kv)
+    tracemalloc.start()
+    try:
+        for index in range(1025):
+            kv.pipeline(["SELECT", index], ["SET", "greeting", "hello", "EX", 100])
+        adapt(kv)
+        _, most = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert most < 8 * 2**20
+    assert used_memory(kv) - before < 2**20
+
+
+@pytest.mark.parametrize(("maxmemory", "most"), [("0", 16), ("100mb", 4), ("4mb", 0)])
+def test_a_limited_number_of_databases_are_dense_while_they_are_busy(maxmemory: str, most: int) -> None:
+    config = Config()
+    config.assign(Config.databases, 21)
+    kv = FastPathClient(config=config)
+    kv("CONFIG", "SET", "maxmemory", maxmemory)
+    others = [kv.engine.keys.databases.open(index) for index in range(1, 21)]
+    for database in others:
+        kv.pipeline(["SELECT", database.index], ["SET", "k", 1])
+        keep_busy(kv)
+    adapt(kv)
+    assert sum(database.is_dense for database in others) == most
+    let_rest(kv)
+    adapt(kv)
+    assert not any(database.is_dense or database.has_maps for database in others)
+    assert kv("GET", "k") == "1"
+
+
+@pytest.mark.parametrize("kind", [EngineClient, FastPathClient])
+def test_a_database_answers_the_same_while_it_gets_and_loses_its_maps(kind: type[EngineClient], seed: int) -> None:
+    rng, dense, small = Random(seed), EngineClient(), kind()
+    small("SELECT", 5)
+    for size in (UNMAPPED_MOST // 4, 3 * UNMAPPED_MOST) * 2:
+        requests = [["DEL", key] for key in range(size, 3 * UNMAPPED_MOST)]
+        requests += [["SET", key, 1, *rng.choice(([], ["PX", 5]))] for key in range(size)]
+        for words in rng.sample(requests, len(requests)):
+            assert small.pipeline(words) == dense.pipeline(words)
+            assert small.db.live == dense.db.live
+        adapt(small)
+        small.db.check()
+        assert small.db.has_maps == (size > UNMAPPED_MOST)
+        assert small("SCAN", 0, "COUNT", 9) == dense("SCAN", 0, "COUNT", 9)
+        for kv in (small, dense):
+            kv.wait(10)
+            kv.engine.keys.expiring.step(kv.now, 1.0)
+        assert (small.db.size, small.db.expiring) == (dense.db.size, 0)

@@ -121,7 +121,7 @@ def load_aside(
         if not 0 <= index < config.databases:
             raise LookupError(index)
         if index not in found:
-            found[index] = Database(index, served)
+            found[index] = Database(index, served, sparse=index > 0)
             on_open(found[index])
         return found[index]
 

@@ -120,13 +120,23 @@ async def pack_values(engine: Engine) -> None:
 
 async def adapt_databases(engine: Engine) -> None:
     """Give each database the layout that fits its use, one at a time."""
+    databases = engine.keys.databases
 
     def step() -> bool:
-        return not engine.readiness.loading and engine.keys.databases.adapt_layouts(engine.config.maxmemory)
+        return not engine.readiness.loading and databases.adapt_layouts()
+
+    def look() -> bool:
+        databases.note_use(engine.config.maxmemory)
+        return step()
+
+    def rest() -> Rest:
+        if databases.has_busy:
+            return Rest(every=LAYOUT_SECONDS)
+        return Rest(under_requests=LAYOUT_SECONDS) if len(databases.opened) > 1 else _RARELY
 
     while True:
-        await poll(LAYOUT_SECONDS, step, lambda: _RARELY)
-        for _ in range(len(engine.keys.databases.opened)):
+        await poll(LAYOUT_SECONDS, look, rest)
+        for _ in range(len(databases.opened)):
             await trio.sleep(4 * TIDY_STEP_SECONDS)
             if not step():
                 break

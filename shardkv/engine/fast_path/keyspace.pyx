@@ -13,13 +13,13 @@ from ...keyspace.table.compact cimport (
     value_of, value_size_of, view_value, weigh_later,
 )
 from ...values.pack_format cimport AS_TIMED_HASH
-from .borrowed cimport PyBytes_CheckExact, Py_None
+from .borrowed cimport PyBytes_CheckExact, PyList_CheckExact, Py_None
 
 from ...keyspace.blessings import Blessings
 from ...keyspace.database import Database
 from ...keyspace.key_usage import Recency
 from ...keyspace.lazy_free import SMALL
-from ...keyspace.slot_tables import NO_SLOTS
+from ...keyspace.slot_tables import NO_SLOTS, UNMAPPED_MOST
 from ...keyspace.table.compact_pure import STAMP_MAX
 from ...values.fields cimport (
     ArrayField, BytearrayField, DictField, IntField, ListField, ObjectField, array_field, borrow_array,
@@ -32,7 +32,7 @@ from ...values.timed import TimedCollection
 
 VALUES = list_field(Database, b"values", b"list[KeyTable]")
 DIRTY = int_field(Database, b"dirty", b"int")
-cdef BytearrayField VOLATILE = bytearray_field(Database, b"volatile", b"bytearray")
+cdef BytearrayField VOLATILE = bytearray_field(Database, b"_volatile", b"bytearray")
 cdef ListField ACCESS = list_field(Database, b"access", b"list[int]")
 cdef BytearrayField SERVED = bytearray_field(Database, b"served", b"bytearray")
 cdef IntField CLOCK = int_field(Database, b"clock", b"int")
@@ -44,12 +44,12 @@ cdef IntField SIZE = int_field(Database, b"size", b"int")
 cdef IntField FILLED = int_field(Database, b"filled", b"int")
 cdef ArrayField PLACE = array_field(Database, b"place", b"array[int]")
 cdef ListField LIVE = list_field(Database, b"live", b"list[int]")
-cdef BytearrayField OCCUPIED = bytearray_field(Database, b"occupied", b"bytearray")
+cdef BytearrayField OCCUPIED = bytearray_field(Database, b"_occupied", b"bytearray")
 
 cdef ObjectField BLESSED = object_field(Database, b"blessed", b"Blessings")
 cdef DictField BY_SLOT = dict_field(Blessings, b"by_slot", b"dict[int, set[bytes]]")
 cdef PyObject *UNALLOCATED = <PyObject *>NO_SLOTS
-cdef Py_ssize_t SMALL_COLLECTION = SMALL
+cdef Py_ssize_t SMALL_COLLECTION = SMALL, FEW_SLOTS = UNMAPPED_MOST
 
 
 cdef bint is_simply_freed(Entry *entry) except -1:
@@ -81,10 +81,21 @@ cdef inline uint16_t *slot_places(PyObject *db) noexcept:
     return (<array>borrow_array(db, PLACE)).data.as_ushorts
 
 
+cdef inline bint has_maps(PyObject *db) noexcept:
+    return borrow_bytearray(db, OCCUPIED) != UNALLOCATED
+
+
 cdef int mark_empty(PyObject *db, int slot) except -1:
     """The compiled version of ``Database.emptied``. In a small database, most deletions empty a slot."""
     cdef list live = field_list(db, LIVE)
-    cdef uint16_t index = slot_places(db)[slot]
+    cdef uint16_t index = 0
+    if not has_maps(db):
+        while <int>live[index] != slot:
+            index += 1
+        live[index] = live[len(live) - 1]
+        live.pop()
+        return 0
+    index = slot_places(db)[slot]
     field_bytearray_data(db, OCCUPIED)[slot] = 0
     last = live.pop()
     if <int>last != slot:
@@ -242,7 +253,8 @@ cdef class Keyspace(Output):
     cdef int count_expiring(self, Request *request, int change) except -1:
         if change:
             self.called_python |= not field_int(self.db, EXPIRING)  # The expire cycle rests until now.
-            field_bytearray_data(self.db, VOLATILE)[request.slot] = 1
+            if has_maps(self.db):
+                field_bytearray_data(self.db, VOLATILE)[request.slot] = 1
             field_add(self.db, EXPIRING, change)
         return 0
 
@@ -254,11 +266,12 @@ cdef class Keyspace(Output):
             self.filled = count
             field_set_int(self.db, FILLED, count)
         if count == 1:  # The slot was empty; compare ``SlotTables.grown``.
-            if borrow_bytearray(self.db, OCCUPIED) == UNALLOCATED:
-                (<object>self.db).allocate_maps()
-            slot_places(self.db)[request.slot] = field_list_size(self.db, LIVE)
             field_list(self.db, LIVE).append(request.slot)
-            field_bytearray_data(self.db, OCCUPIED)[request.slot] = 1
+            if has_maps(self.db):
+                slot_places(self.db)[request.slot] = field_list_size(self.db, LIVE) - 1
+                field_bytearray_data(self.db, OCCUPIED)[request.slot] = 1
+            elif PyList_CheckExact(self.values) or field_list_size(self.db, LIVE) > FEW_SLOTS:
+                (<object>self.db).allocate_maps()
         return 0
 
     cdef bint is_blessed(self, Request *request) except -1:

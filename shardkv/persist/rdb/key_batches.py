@@ -64,7 +64,7 @@ def load_keys(payload: bytes, config: Config, *, with_commands: bool = False) ->
 def store_small_keys(batch: KeyBatch, database: Database, config: Config) -> list[bytes]:
     """Store the small keys of a batch. Returns those that have replaced an existing key."""
     tables, replaced = database.values, []
-    if filled := {slot for slot in batch.slots if database.occupied[slot]}:
+    if filled := {slot for slot in batch.slots if database.holds(slot)}:
         replaced = [key for key in batch.small_keys if (slot := key_slot(key)) in filled and key in tables[slot]]
     for key in replaced:
         database.discard(key)

@@ -380,6 +380,7 @@ def load_keys(bytes data not None, Py_ssize_t start, database, config, int64_t e
         done = source.at
     database.size += accounted
     database.expiring += expiring
+    database.trim_maps()
     database.settle()
     return done - text, keys
 

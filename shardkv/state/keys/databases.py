@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from itertools import islice
+from math import inf
 from typing import Final
 
 from ...errors import ReplyError
@@ -13,10 +15,15 @@ from ...keyspace.table import Accounting
 from ..batch_time import BatchTime
 from ..sharding.sharding import Sharding
 
-#: Databases are dense while that takes at most this share (1/n) of ``maxmemory``.
-_DENSE_SHARE: Final = 16
-#: Beyond that a database is dense if so many slots hold keys that it is the smaller layout; with half as many it stays.
+#: A database is dense if so many slots hold keys that it is the smaller layout; with half as many it stays.
 _MANY_SLOTS: Final = 6000
+#: It is also dense, which is a little faster, while it is busy: for so many seconds after it has had so many requests
+#: in a second.
+BUSY_SECONDS: Final = 10.0
+_BUSY_REQUESTS: Final = 500
+#: That holds for at most so many databases, which may take this share (1/n) of ``maxmemory``.
+_BUSY_MOST: Final = 16
+_BUSY_SHARE: Final = 16
 #: The unused tables that a sparse database may always keep.
 _UNUSED_TABLES: Final = 32
 
@@ -27,7 +34,19 @@ class Databases(list[Database | None]):
     The first is dense unless ``sparse``. The others begin sparse, and ``adapt_layouts`` follows their use.
     """
 
-    __slots__ = ("_sharding", "_sparse", "_time", "accounting", "feed", "in_transit", "observed", "on_open", "opened")
+    __slots__ = (
+        "_busy_until",
+        "_noted_at",
+        "_sharding",
+        "_sparse",
+        "_time",
+        "accounting",
+        "feed",
+        "in_transit",
+        "observed",
+        "on_open",
+        "opened",
+    )
 
     def __init__(self, time: BatchTime, sharding: Sharding, count: int, *, sparse: bool) -> None:
         super().__init__([None] * count)
@@ -42,6 +61,8 @@ class Databases(list[Database | None]):
         self.in_transit: set[int] = set()
         self.accounting = Accounting()
         self._sparse = sparse
+        self._busy_until: dict[Database, float] = {}  #: by the stopwatch; those that were busy first keep their place
+        self._noted_at = inf  #: when ``note_use`` was last called
 
     def open(self, index: int) -> Database:
         """The database with this number, made when it is first used. Raises ReplyError out of range."""
@@ -67,14 +88,29 @@ class Databases(list[Database | None]):
         self._sparse = False
         self.open(0).make_dense()
 
-    def adapt_layouts(self, maxmemory: int) -> bool:
-        """Make a database dense that has keys, if there is room, or free what an empty one holds. Changes at most one
-        and returns whether it did. Call it between requests, and not while data are loading."""
-        in_use = sum(1 for database in self.opened if database.size)
-        has_room = not maxmemory or in_use * DENSE_BYTES * _DENSE_SHARE <= maxmemory
+    @property
+    def has_busy(self) -> bool:
+        """Whether a database counts as busy, which ``note_use`` ends."""
+        return bool(self._busy_until)
+
+    def note_use(self, maxmemory: int) -> None:
+        """Decide which databases are busy. Call it about once a second while there are requests, or ``has_busy``."""
+        now = self._time.stopwatch()
+        least, self._noted_at = _BUSY_REQUESTS * max(1.0, now - self._noted_at), now
+        busy_until = {database: until for database, until in self._busy_until.items() if until > now}
+        for database in self.opened:
+            if database.index and database.requests >= least:
+                busy_until[database] = now + BUSY_SECONDS
+            database.requests = 0
+        most = min(_BUSY_MOST, maxmemory // (_BUSY_SHARE * DENSE_BYTES)) if maxmemory else _BUSY_MOST
+        self._busy_until = dict(islice(busy_until.items(), most))
+
+    def adapt_layouts(self) -> bool:
+        """Make a large or busy database dense, or free what another one does not need. Changes at most one and returns
+        whether it did. Call it between requests, and not while data are loading."""
         for database in self.opened:
             slots, is_dense = len(database.live), database.is_dense
-            if database.index == 0 or (slots and has_room) or slots > _MANY_SLOTS // (2 if is_dense else 1):
+            if database.index == 0 or database in self._busy_until or slots > _MANY_SLOTS // (2 if is_dense else 1):
                 if not is_dense:
                     database.make_dense()
                     return True
@@ -111,7 +147,7 @@ class Databases(list[Database | None]):
 
     def holds(self, slot: int) -> bool:
         """Whether there are keys of a slot in any database."""
-        return any(database.occupied[slot] for database in self.opened)
+        return any(database.holds(slot) for database in self.opened)
 
     @property
     def changes(self) -> int:

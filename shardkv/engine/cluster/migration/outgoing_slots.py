@@ -172,7 +172,7 @@ class OutgoingSlots:
         for slot in slots_of(slots):
             self._states[slot] = _COPYING
             for database in list(self._ctx.keys.databases.opened):
-                if database.occupied[slot]:
+                if database.holds(slot):
                     yield from self._copy_table(database, slot)
             self._states[slot] = _COPIED
             self._copied.clear()

@@ -20,7 +20,7 @@ def drop_slots(ctx: Context, slots: Sequence[int], most: int = maxsize) -> int:
         nonlocal left
         ctx.effects = []
         for slot in slots:
-            if left and ctx.db.occupied[slot]:
+            if left and ctx.db.holds(slot):
                 keys = list(islice(ctx.db.values[slot], left))
                 left -= len(keys)
                 _delete(ctx, keys)

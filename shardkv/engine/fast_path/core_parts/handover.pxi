@@ -4,6 +4,7 @@ cdef int sync_session(FastPath fast_path, Turn *turn) except -1:
     """Update the session's counters and last command."""
     if turn.answered:
         field_add(turn.session, SESSION.commands, turn.answered)
+        field_add(field_get(turn.session, SESSION.db), DB_REQUESTS, turn.answered)
         turn.answered = 0
         field_set_str(turn.session, SESSION.last_command, fast_path.last.name)
     if fast_path.queued:

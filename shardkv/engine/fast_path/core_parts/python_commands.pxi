@@ -94,6 +94,7 @@ cdef int invoke(FastPath fast_path, Turn *turn, CommandEntry cmd, list words) ex
     field_set(context, CONTEXT.requester, <object>session)  # ``finish_turn`` clears the requester.
     field_set_str(session, SESSION.last_command, cmd.name)
     field_add(session, SESSION.commands, 1)
+    field_add(db, DB_REQUESTS, 1)
     if cmd.scripted:
         field_set_bool(context, IN_SCRIPT, True)
     first_reply = field_list_size(session, SESSION.out)

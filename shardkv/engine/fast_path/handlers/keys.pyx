@@ -12,9 +12,7 @@ from ....keyspace.table.compact cimport (
 )
 from ....persist.rdb.payload import SHORT_STRING, dump_short_string
 from ....values import packs
-from ....values.fields cimport (
-    BytearrayField, DictField, bytearray_field, dict_field, field_bytearray_data, field_dict_size,
-)
+from ....values.fields cimport DictField, dict_field, field_dict_size
 from ....values.stored import type_name
 from ...cluster.migration.restore_asking import ordinary_value
 from ..core cimport FastPath
@@ -25,7 +23,6 @@ from ..requests cimport Request, Word, clear_requests, is_word, new_request, par
 
 cdef Py_ssize_t FOOTER = 10  #: The bytes of the version and the checksum in a DUMP payload.
 cdef long long LATEST_EXPIRY = LLONG_MAX // 4
-cdef BytearrayField OCCUPIED = bytearray_field(Database, b"occupied", b"bytearray")
 cdef DictField HIDDEN = dict_field(Database, b"hidden", b"dict[int, None]")
 cdef dict TYPES = {
     packs.LIST: b"+list\r\n",
@@ -236,7 +233,8 @@ cdef bint has_no_expired_key(FastPath fast_path, Bucket *bucket) noexcept:
 
 cdef int scan(FastPath fast_path, Request *request) except -1:
     """Handle SCAN of whole slots, without filters."""
-    cdef char *occupied = field_bytearray_data(fast_path.db, OCCUPIED)
+    cdef bytearray flags = (<object>fast_path.db).occupied
+    cdef char *occupied = flags
     cdef Bucket *buckets[SCAN_SLOTS_MOST]
     cdef int i, passed = 0
     cdef long long slot, wanted = 10
