@@ -11,7 +11,6 @@
 from __future__ import annotations
 
 import glob
-import re
 import shlex
 from collections.abc import Collection, Sequence
 from pathlib import Path
@@ -20,12 +19,13 @@ from typing import Final
 from shardkv_node.disk.durable_files import write_atomically
 from shardkv_node.disk.secret_file import PRIVATE
 
-from shardkv.config import Line, cmdline, conffile
-from shardkv.config.quoting import quote_if_needed, to_bytes
+from shardkv.config import Line, cmdline
+from shardkv.config.quoting import to_bytes
 from shardkv.config.rewrite import SIGNATURE
 from shardkv.config.texts import read_text
 
 from ..cluster.view import parse_node
+from . import launch_conf
 
 NODE_CONF: Final = "node.conf"
 NODES_CONF: Final = "nodes.conf"
@@ -34,9 +34,6 @@ LAUNCH_CONF: Final = "launch.conf"
 #: for each node.
 _OPTIONS_FILE: Final = "node-options"
 _HEAD: Final = "# This node's own options. Those of launch.conf and of the command line override them.\n"
-_LAUNCH_HEAD: Final = "# Written anew by each launch.\n"
-_KEPT_ABOVE: Final = "# Later launches keep the configuration file and the first port above this line.\n"
-_GIVEN: Final = "# The options that were given. shardkv-admin up keeps those below this line.\n"
 _DEFAULT: Final = "shutdown-on-sigterm failover\n"
 #: For nodes that only this host reaches. No network delays them, and a primary rarely has a second replica to wait for.
 #: Other nodes keep the defaults, because all hosts of a cluster need the same timeout.
@@ -54,12 +51,8 @@ _IN_THE_WAY: Final = {
 
 
 def write_launch_conf(folder: Path, file: Path | None, port: int | None, lines: str, options: Sequence[str]) -> None:
-    """The launcher's own ``lines`` override the file, and the command line ``options`` both. Raises OSError."""
-    kept = "" if file is None else f"include {quote_if_needed(glob.escape(str(file)))}\n"
-    kept += "" if port is None else f"port {port}\n"
-    given = "".join(f"{' '.join(map(quote_if_needed, line.words))}\n" for line in cmdline.parse(options).lines)
-    text = _LAUNCH_HEAD + kept + _KEPT_ABOVE + lines + _GIVEN + given
-    write_atomically(folder / LAUNCH_CONF, to_bytes(text), PRIVATE)
+    """See ``launch_conf.render``. Raises OSError."""
+    write_atomically(folder / LAUNCH_CONF, to_bytes(launch_conf.render(file, port, lines, options)), PRIVATE)
     (folder / _OPTIONS_FILE).unlink(missing_ok=True)
 
 
@@ -83,18 +76,17 @@ def last_options(folder: Path) -> list[Line]:
     """The options that the last launch in a folder was given. Raises OSError, ValueError and ConfigFault."""
     if earlier := _text(folder / _OPTIONS_FILE):
         return list(cmdline.parse(shlex.split(earlier, comments=True)).lines)
-    own, _, given = _text(folder / LAUNCH_CONF).partition(_GIVEN)
-    numbered = enumerate(given.split("\n"), own.count("\n") + 2)
-    return list(filter(None, (conffile.words_of(text, str(folder / LAUNCH_CONF), at) for at, text in numbered)))
+    return _kept(folder).options
 
 
 def last_file_and_port(folder: Path) -> tuple[Path | None, int | None]:
     """The configuration file and the --port of the last launch. Raises OSError, ValueError and ConfigFault."""
-    numbered = enumerate(_text(folder / LAUNCH_CONF).rpartition(_KEPT_ABOVE)[0].split("\n"), 1)
-    lines = filter(None, (conffile.words_of(text, str(folder / LAUNCH_CONF), at) for at, text in numbered))
-    kept = {line.words[0]: line.words[-1] for line in lines}
-    file = re.sub(r"\[([*?[])\]", r"\1", kept.get("include", ""))  # undoes glob.escape
-    return Path(file) if file else None, int(kept["port"]) if "port" in kept else None
+    kept = _kept(folder)
+    return kept.file, kept.port
+
+
+def _kept(folder: Path) -> launch_conf.Kept:
+    return launch_conf.parse(_text(folder / LAUNCH_CONF), str(folder / LAUNCH_CONF))
 
 
 def ports_in(folder: Path) -> list[int]:

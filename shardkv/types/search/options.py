@@ -108,6 +108,9 @@ class SearchOptions(Table, title="search"):
     search__bg_index_mem_pct_thr = _internal("bg-index-mem-pct-thr", Integer(0, 100), 100, _NO_MEMORY_CHECK)
     search__bg_index_oom_pause_time = _internal("bg-index-oom-pause-time", _COUNT, 0, _NO_MEMORY_CHECK)
     search__free_resource_on_thread = _internal("free-resource-on-thread", Flag(), True, _NO_THREADS)
+    search__max_foreground_timeout_limit = _internal(
+        "max-foreground-timeout-limit", _COUNT, 60_000, "only search-timeout and TIMEOUT limit a query"
+    )
     search__numeric_compress = _internal("numeric-compress", Flag(), False, _OWN_LAYOUT)
     search__numeric_ranges_parents = _internal("numeric-ranges-parents", Integer(0, 2), 0, _OWN_LAYOUT)
     search__prioritize_intersect_union_children = _internal(

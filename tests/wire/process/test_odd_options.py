@@ -23,6 +23,7 @@ loadmodule ./modules/redisjson/rejson.so
 loadmodule redisbloom.so ERROR_RATE 0.001 CF_MAX_EXPANSIONS 9
 loadmodule /opt/redis-stack/lib/redisgears.so v8-plugin-path libredisgears_v8_plugin.so
 search-_numeric-compress yes
+search-_max-foreground-timeout-limit 60000
 search-threads 4
 """
 
