@@ -209,7 +209,8 @@ class Core:
 
     def _add_peers(self, node: Node) -> None:
         # pong_received starts at now, so the time before a node was known does not count as silence.
-        peer = self.peers[node.id] = Peer(node.id, self.now, Pings(pong_received=self.now), Failure(failed_at=self.now))
+        pings = Pings(is_meeting=node.id in self.view.meeting, pong_received=self.now)
+        peer = self.peers[node.id] = Peer(node.id, self.now, pings, Failure(failed_at=self.now))
         self.bus.ids.append(node.id)
         if node.flags & PFAIL:
             self.add_suspect(node.id)

@@ -26,7 +26,7 @@ The rules share one ``Core``. Each of these may import only those below it, whic
 - ``message_handling``, ``serving``, ``routine``: incoming messages, who may serve, and the events that change nothing
 - ``admin``: CLUSTER commands
 - ``failover``: elections, manual failovers, and which copy wins after a restart
-- ``membership``: who may join, whose ID is out of date, and rediscovery after all addresses have changed
+- ``membership``: who may join and when, whose ID is out of date, and rediscovery after all addresses have changed
 - ``migration``: which shard owns each slot, and slots that move
 - ``liveness``: when to connect, whom to ping, PFAIL and FAIL
 - ``clients``: redirections, published messages and replica reads

@@ -64,6 +64,7 @@ from .membership.clones import receive_duplicate
 from .membership.discovery import found
 from .membership.given_up import compare_given_up, keep_out, receive_given_up
 from .membership.identity import check_own_records, is_away, resume_voting
+from .membership.meetings import must_wait, prolong_handshake, receive_answer
 from .membership.rollbacks import check_for_rollback
 from .migration.handover import read_outcome_from_pong, receive_outcome
 from .migration.slot_claims import learn_current_epoch, receive_slot_claims, receive_update, settle_collision
@@ -237,7 +238,7 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
         friend = header.sender in core.peers
         if isinstance(message, Meet) or not core.view.me.ip or (friend and not core.bus.address_confirmed):
             learn_own_address(core, event.local_ip)
-        if isinstance(message, Meet) and not known:
+        if isinstance(message, Meet) and not known and not must_wait(core, header.sender):
             _greet(core, event, header)
             absorb(core, None, message.gossip)
         news = () if isinstance(message, Ping) and message.briefly else compose(core, header.sender)
@@ -278,6 +279,7 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
 
 def _answered(core: Core, peer: Peer, pong: Pong) -> None:
     peer.pings.record_pong(pong, core.now)
+    receive_answer(core, peer, pong)
     peer.links.reset_backoff()
     if peer.id == core.view.me.primary:
         primary_answered(core, peer)
@@ -373,7 +375,13 @@ def _identify(core: Core, event: Received, header: Header) -> bool:
             # The address belongs to a known node, or to this one, so the handshake is over.
             if peer is not None:
                 relocate(core, peer, node.ip, node.port, node.tls_port, node.bus_port)
+                if isinstance(event.message, Pong) and not event.message.recognised:  # It has forgotten this node.
+                    peer.pings.start_meeting()
+                    receive_answer(core, peer, event.message)
             core.remove_nodes([about])
+            return False
+        if must_wait(core, header.sender):
+            prolong_handshake(core, core.peers[about], header.sender)
             return False
         role = header.flags & (MASTER | SLAVE | NOFAILOVER)
         shard = header.shard_id or header.sender

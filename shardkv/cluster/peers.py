@@ -77,7 +77,13 @@ class Pings:
     """This node's pings to a peer, and the peer's answers. ``gossip.py`` sends the pings."""
 
     is_meeting: bool = False
-    """Whether this node sends MEET instead of PING, which it does until the peer confirms that it knows this node."""
+    """Whether this node has sent MEET, and has yet to hear that the peer knows it (``meetings.py``)."""
+    met_in_shard: str | None = None
+    """The peer's shard when it answered the last MEET. It is None until then, and while a ban stands in the way."""
+    banned_until: float = 0.0
+    """Until this time the peer bans this node."""
+    put_off_at: float = 0.0
+    """When a node that this one bans has last answered this handshake."""
     unanswered_since: float = 0.0
     """When the oldest unanswered ping was sent, or 0 if all are answered."""
     last_sent: float = 0.0
@@ -100,8 +106,24 @@ class Pings:
     """The node record from which ``entry`` was built."""
 
     def start_meeting(self) -> None:
-        """Send MEET instead of PING from now on."""
-        self.is_meeting = True
+        """Send MEET instead of PING until it is answered."""
+        self.is_meeting, self.met_in_shard, self.banned_until = True, None, 0.0
+
+    def record_meet_answer(self, shard: str) -> None:
+        """Record that the peer has answered a MEET, as a node of this shard."""
+        self.met_in_shard = shard
+
+    def end_meeting(self) -> None:
+        """Send no further MEET."""
+        self.is_meeting = False
+
+    def record_ban(self, until: float) -> None:
+        """Record until when the peer bans this node."""
+        self.banned_until = until
+
+    def put_off(self, now: float) -> None:
+        """Record that this handshake was answered, but cannot end yet."""
+        self.put_off_at = now
 
     def expect_answer(self, now: float) -> None:
         """Count the peer's silence from now, unless an older ping is still unanswered."""
@@ -116,8 +138,6 @@ class Pings:
         if not pong.distrusts:
             self.backed = self.unanswered_since or self.backed
         self.unanswered_since = 0.0
-        if pong.recognised:
-            self.is_meeting = False
 
     def postpone(self, now: float) -> None:
         """The peer has answered another kind of request, which makes the next ping needless."""

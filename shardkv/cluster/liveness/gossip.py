@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from ..bus.messages import GossipEntry, Meet, Ping, Pong
 from ..bus.validation import valid_entry, valid_id
 from ..peers import Peer
-from ..timing import GOSSIP_PINGS, HOUSEKEEPING, QUICK_ANSWER, REPORT_LIFE
+from ..timing import GOSSIP_PINGS, HOUSEKEEPING, QUICK_ANSWER, REPORT_LIFE, SLOW_ANSWER
 from ..topology.nodes import FAILING, HANDSHAKE, MASTER, MYSELF, NOADDR, PFAIL, SLAVE, UNKNOWN_YET, Node, NodeId
 from ..topology.summary import differing_groups, group_of
 from .addresses import relocate
@@ -23,12 +23,15 @@ if TYPE_CHECKING:
     from ..core import Core
 
 _SILENT = PFAIL | UNKNOWN_YET
+LONGEST_BAN = 3600.0
+"""A node takes over no longer ban from another, in seconds."""
 
 
 def ping(core: Core, peer: Peer) -> None:
     """Ping a connected peer. If an older ping is unanswered, the timeout still counts from that one."""
     assert peer.links.outbound is not None
-    kind = Meet if peer.pings.is_meeting else Ping
+    meets = peer.pings.is_meeting and peer.pings.met_in_shard is None and peer.id not in core.view.meeting
+    kind = Meet if meets else Ping
     core.send(peer.links.outbound, kind(core.header, compose(core, peer.id), forgotten(core)))
     peer.pings.last_sent = peer.pings.last_gossip = core.now
     peer.pings.expect_answer(core.now)
@@ -207,23 +210,38 @@ def forgotten(core: Core) -> tuple[tuple[NodeId, float], ...]:
     """The forgotten nodes and their remaining ban times, so that peers forget them too."""
     if not core.bus.forgotten:
         return ()
-    core.bus.forgotten = {node: until for node, until in core.bus.forgotten.items() if until > core.now}
-    return tuple((node, until - core.now) for node, until in core.bus.forgotten.items())
+    core.bus.forgotten = {node: until for node, until in core.bus.forgotten.items() if is_banned(core, node)}
+    return tuple((node, until - core.now) for node, until in core.bus.forgotten.items() if until > core.now)
+
+
+def is_banned(core: Core, node: NodeId) -> bool:
+    """Whether this node bans another, or did so a moment ago. Messages about that ban may then still be on the way."""
+    return node in core.bus.forgotten and core.now < core.bus.forgotten[node] + SLOW_ANSWER
 
 
 def apply_forgotten(core: Core, pairs: tuple[tuple[NodeId, float], ...]) -> None:
-    """Forget the nodes that a peer has forgotten, except this node, its primary and the voters."""
-    kept = (core.view.me.primary, *core.view.voter_list.ids)
+    """Forget the nodes that a peer has forgotten, except this node, its primary and the voters. The longest ban counts
+    for all nodes, so that none lets a node in which another would make it forget again."""
+    kept = (core.view.myself, core.view.me.primary, *core.view.voter_list.ids)
     for node, seconds in pairs:
-        if node in core.peers and node not in kept and valid_id(node) and 0 < seconds <= 3600:
+        if node in kept or not valid_id(node) or not 0 < seconds <= LONGEST_BAN:
+            continue
+        if node in core.peers:
             core.log("notice", f"Forgetting node {node} as another node did")
             ban(core, node, seconds)
+        elif core.now + seconds > core.bus.forgotten.get(node, core.now) + SLOW_ANSWER:  # Less may be the delay.
+            core.bus.forgotten[node] = core.now + seconds
 
 
 def ban(core: Core, node: NodeId, seconds: float) -> None:
     """Remove a node, and ignore gossip about it for so long."""
     core.bus.forgotten[node] = core.now + seconds
     core.remove_nodes([node])
+
+
+def lift_ban(core: Core, node: NodeId) -> None:
+    """Let a forgotten node join again."""
+    del core.bus.forgotten[node]
 
 
 def lift_bans(core: Core) -> None:

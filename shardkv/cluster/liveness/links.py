@@ -17,7 +17,8 @@ With a node timeout T, the rules are these:
 - It suspects a peer that is silent on both links for T since an unanswered ping. A voter expects a primary to speak
   by itself, so it counts from that primary's last message.
 - It abandons a MEET after T or one second, whichever is longer, and retries every second until then. If the other
-  host has accepted the connection, the node there may only be short of CPU, and gets ``LONGEST_HANDSHAKE``.
+  host has accepted the connection, the node there may only be short of CPU, and gets ``LONGEST_HANDSHAKE``. While a
+  MEET waits for a ban, the node asks every second (``membership/meetings.py``).
 
 Silence counts only from a peer's last busy hint (``busy.py``). The time for which this node has stood still does not
 count, and its lateness is added (``stalls.py``).
@@ -150,7 +151,8 @@ def _look(core: Core, peer: Peer) -> None:
 
 
 def _handshake_deadline(core: Core, peer: Peer) -> float:
-    return peer.born + max(core.settings.handshake_timeout, LONGEST_HANDSHAKE * peer.links.is_accepted)
+    since = max(peer.born, peer.pings.put_off_at + SLOW_ANSWER)
+    return since + max(core.settings.handshake_timeout, LONGEST_HANDSHAKE * peer.links.is_accepted)
 
 
 def _redial_at(core: Core, peer: Peer) -> float:
@@ -195,6 +197,8 @@ def _ping_due(core: Core, peer: Peer, timeout: float) -> float:
         due = max(peer.pings.pong_received, peer.arrivals.last) + timeout * (SILENCE + LATE)
     elif core.relies_on_voters:
         due = on_beat(core, due)
+    if peer.id in core.view.meeting:
+        due = min(due, peer.pings.last_sent + SLOW_ANSWER)
     if _expects_lease_requests(core, peer):
         due = min(due, peer.arrivals.last + timeout * (RENEWAL + LATE))
     if peer.id in core.view.voter_list.ids and core.needs_lease:

@@ -31,6 +31,7 @@ def is_watched(core: Core, peer: Peer) -> bool:
         state.watches_all
         or peer.id in state.needed
         or peer.id in core.bus.suspects
+        or peer.pings.is_meeting
         or core.now < peer.links.watched_until
     ):
         return True

@@ -34,7 +34,7 @@ def has_records(view: ClusterView) -> bool:
 
 def is_away(view: ClusterView) -> bool:
     """Whether this node has kept records through a reset, and has neither met a node nor been given slots since."""
-    return not _knows_a_member(view) and not view.me.slots and has_records(view)
+    return not knows_a_member(view) and not view.me.slots and has_records(view)
 
 
 def keep_records(core: Core, before: ClusterView) -> None:
@@ -75,7 +75,7 @@ def check_own_records(core: Core, header: Header) -> None:
     """Handle a ping that names this node as a voter, or shows a later election in the shard of its slots, although it
     knows no other node. Its disk is then from before it joined, unless it is joining just now."""
     view, me, voters = core.view, core.view.me, header.voters
-    if voters is None or voters.epoch <= view.current_epoch or _knows_a_member(view):
+    if voters is None or voters.epoch <= view.current_epoch or knows_a_member(view):
         return
     is_later = header.shard_id == me.shard_id and header.config_epoch > me.config_epoch
     if is_later and me.slots and not view.voter_list.ids:  # A node with voters was split off on purpose.
@@ -88,14 +88,15 @@ def check_own_records(core: Core, header: Header) -> None:
 
 def settle_own_records(core: Core) -> None:
     """Decide whether a node that was named as a voter has joined just now, as soon as its handshakes have ended."""
-    if _knows_a_member(core.view):
+    if knows_a_member(core.view):
         core.as_id.may_lack_records = False
         core.health.assess_at(core.now)
     elif not core.peers:
         _give_up_id(core)
 
 
-def _knows_a_member(view: ClusterView) -> bool:
+def knows_a_member(view: ClusterView) -> bool:
+    """Whether this node has finished a handshake with any of the nodes in its table."""
     return any(not node.flags & HANDSHAKE for node in view.nodes.values() if node.id != view.myself)
 
 

@@ -8,7 +8,7 @@ of shardkv's own follow if they are not empty:
 - ``inSync SHARD:term,LEADER,term,LEADER,number/NODE=copy_id/NODE=copy_id;SHARD...``
 - ``voters epoch,step/ID/ID``, ``acceptors N``, ``leaseHolders SHARD:epoch,ID;SHARD...`` and ``longestLeaseMs N``
 - ``leader:SHARD:ID epoch`` and ``openVote:SHARD epoch``, once for each shard
-- ``givenUp:ID 1``, once for each such node
+- ``givenUp:ID 1`` and ``meeting:ID 1``, once for each such node
 - ``votersBeforeReset:epoch,step/ID/ID acceptors``
 - ``newborn 1``
 
@@ -67,6 +67,7 @@ _UNCERTAIN = "uncertainSlots:"
 _LEADER = "leader"
 _OPEN_VOTE = "openVote"
 _GIVEN_UP = "givenUp"
+_MEETING = "meeting"
 _BEFORE_RESET = "votersBeforeReset:"
 
 
@@ -109,6 +110,7 @@ def dump(view: ClusterView, liveness: Mapping[NodeId, Liveness] | None = None) -
     extra_vars += "".join(f" {_OPEN_VOTE}:{shard} {epoch}" for shard, epoch in view.open_votes.items())
     extra_vars += f" {_UNCERTAIN}{_ranges_text(view.uncertain)} 1" if view.uncertain else ""
     extra_vars += "".join(f" {_GIVEN_UP}:{node} 1" for node in sorted(view.given_up))
+    extra_vars += "".join(f" {_MEETING}:{node} 1" for node in sorted(view.meeting))
     if view.voters_before_reset.ids:
         extra_vars += f" {_BEFORE_RESET}{_voters_text(view.voters_before_reset)} {view.voters_before_reset.acceptors}"
     extra_vars += f" {_NEWBORN} 1" if view.newborn else ""
@@ -326,6 +328,7 @@ class _Reader:
             leaders=leaders,
             open_votes=open_votes,
             given_up=frozenset(node for (node,), _ in _vars_of(self.epochs, _GIVEN_UP, 1)),
+            meeting=frozenset(node for (node,), _ in _vars_of(self.epochs, _MEETING, 1) if node in nodes),
         )
 
 

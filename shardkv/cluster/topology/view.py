@@ -64,6 +64,7 @@ class ClusterView:
     - ``leaders``: who leads each shard (``leaders.py``).
     - ``open_votes``: the epoch of this node's last vote in each shard, until it knows a leader as late as that.
     - ``given_up``: the nodes that must never join again (``given_up.py``).
+    - ``meeting``: the nodes with which a CLUSTER MEET waits for this node's ban (``meetings.py``).
     - ``longest_lease_ms``: the length of the longest lease that this node has promised (``promises.py``).
     - ``voter_list``, ``holders``: who counts for a majority, and whom this node last backed in each shard.
     - ``voters_before_reset``: the voter list that a soft reset has put aside (``identity.py``)."""
@@ -93,6 +94,7 @@ class ClusterView:
     given_up: frozenset[NodeId] = frozenset()
     voters_before_reset: VoterList = NO_LIST
     unreadable: int = 0
+    meeting: frozenset[NodeId] = frozenset()
 
     @classmethod
     def alone(cls, node: Node) -> ClusterView:
@@ -315,6 +317,7 @@ class ClusterView:
             importing={slot: node for slot, node in self.importing.items() if node not in leaving},
             taken={node: slots for node, slots in self.taken.items() if node not in leaving},
             holders={shard: holder for shard, holder in self.holders.items() if holder.node not in leaving},
+            meeting=self.meeting.difference(leaving),
         )
         # A record can be ahead of the news of its shard, so the end of a handshake must not remove it.
         is_member_leaving = any(not self.nodes[node].flags & HANDSHAKE for node in leaving if node in self.nodes)
@@ -453,7 +456,7 @@ class ClusterView:
             return True
         if (self.taken, self.offers, self.longest_lease_ms) != (other.taken, other.offers, other.longest_lease_ms):
             return True
-        if self.voters_before_reset != other.voters_before_reset:
+        if self.voters_before_reset != other.voters_before_reset or self.meeting != other.meeting:
             return True
         if self.strays | self.disowned != other.strays | other.disowned or self.given_up != other.given_up:
             return True

@@ -23,6 +23,7 @@ BRANCHES = {
     "a replica without its data may not stand": "a full sync has discarded my data",
     "a leader with an older disk is ignored": "does not know that it leads",
     "a voter with a disk from before it joined ends its ID": "that it does not remember",
+    "a MEET waits for a ban": "CLUSTER MEET waits",
     "a node is short of CPU": "timers are",
     "a change of voters is given up": "Giving up the change of voters",
     "a manual failover times out": "Manual failover timed out",

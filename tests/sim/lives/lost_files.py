@@ -28,15 +28,31 @@ class LostFiles:
             snapshots.append((self.world.hosts[name].disk, self.world.stores[name].disk))
 
     def reset(self, *, hard):
-        """Reset a replica or a witness, and introduce it to another node at once."""
-        world = self.world
+        """Reset a replica or a witness. It may restart, and the others may forget it. Then it gets one MEET."""
+        world, dice = self.world, self.dice
         names = [name for name in world.up() if world.view(name).me.is_replica or not self._mates_of(name)]
         if names := [name for name in names if not (world.is_frozen(name) or world.view(name).me.slots)]:
             name = self._choose(names, "hard reset" if hard else "soft reset")
             assert world.order(name, ResetNode(hard, empty=True)) == OK
-            world.hosts[name].disk = world.view(name)  # A node writes it before it drops its keys.
+            world.hosts[name].disk = world.view(name)  # A node writes it before it replies.
             world.lose_keys(name)
-            world.meet(name, self.dice.choice([other for other in world.hosts if other != name]))
+            if dice.random() < 0.5:
+                self._restart_after_reset(name)
+            if not hard and name not in self._voters and dice.random() < 0.5:
+                self._forget_after_reset(name)
+            world.meet(name, dice.choice([other for other in world.hosts if other != name]))
+
+    def _restart_after_reset(self, name):
+        self.world.note_fault("restart after a reset", name)
+        self.world.crash(name)
+        self.world.restart(name)
+
+    def _forget_after_reset(self, name):
+        world = self.world
+        world.note_fault("ban after a reset", name)
+        for other in world.up():
+            if other != name and not world.is_frozen(other):
+                world.order(other, ForgetNode(world.id(name)))
 
     def replace_disk(self, *, is_empty):
         """Restart a node with an empty or an older disk. With quorum, all the others sometimes restart with it."""
@@ -102,7 +118,8 @@ class LostFiles:
             world.restart(name)
         for other in world.hosts:
             if world.id(other) not in world.view(name).nodes or world.id(name) not in world.view(other).nodes:
-                world.meet(name, other)
+                if not world.view(name).meeting:  # The operator repeats no MEET that waits for a ban.
+                    world.meet(name, other)
                 return f"{name} and {other} do not know each other"
         return ""
 
