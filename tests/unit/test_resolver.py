@@ -42,17 +42,16 @@ def test_only_a_peer_gets_the_last_good_addresses_while_the_name_server_is_silen
     assert names.lookups == 2
 
 
-def test_a_failing_name_server_leaves_the_addresses_but_an_unknown_name_ends_them():
+@pytest.mark.parametrize("code", [socket.EAI_AGAIN, socket.EAI_NONAME, socket.EAI_FAIL])
+def test_no_failed_lookup_ends_the_addresses_of_a_peer(code):
     names = Names()
     names.resolver.note_reached("kv", OLD[1])
-    for code in (socket.EAI_AGAIN, socket.EAI_AGAIN, socket.EAI_NONAME):
+    for _ in range(3):
         names.answers.put(socket.gaierror(code, "no answer"))
-    assert trio.run(names.resolver.look_up_peer, "kv") == OLD
-    for _ in range(4):
-        names.answers.put(socket.gaierror(socket.EAI_NONAME, "no answer"))
-    for ask in (*[names.resolver.look_up] * 3, names.resolver.look_up_peer):
         with pytest.raises(socket.gaierror):
-            trio.run(ask, "kv")
+            trio.run(names.resolver.look_up, "kv")
+    names.answers.put(socket.gaierror(code, "no answer"))
+    assert trio.run(names.resolver.look_up_peer, "kv") == OLD
     assert [names.resolver.reached(host) for host in ("kv", "other", "::1")] == [OLD[1], "", "::1"]
 
 

@@ -4,7 +4,8 @@ A name may have moved, and its former address may belong to another server by no
 
 - ``look_up`` returns a current answer. REPLICAOF and MIGRATE need that, because they cannot tell which server answers.
 - ``look_up_peer`` falls back on the last good answer if the name server is slow or fails. It is for the nodes of the
-  cluster, which recognize each other by their IDs.
+  cluster, which recognize each other by their IDs. No error erases that answer, because many systems report a failed
+  name server as an unknown name.
 - ``reached`` never waits. It returns the address with which a connection to a peer last succeeded.
 """
 
@@ -60,7 +61,7 @@ def ask_system(name: str) -> Addresses:
 class _Name:
     """What is known of one name. The thread of a lookup writes ``addresses`` and ``answered_at``."""
 
-    addresses: Addresses = ()  #: the last good answer, unless the name server has since said that the name is unknown
+    addresses: Addresses = ()  #: the last good answer
     answered_at: float = -inf
     lookup: Future[Addresses] | None = None  #: the latest one
     asked_at: float = -inf
@@ -135,8 +136,6 @@ class Resolver:
             name.answered_at = self._clock()
             lookup.set_result(name.addresses)
         except BaseException as error:  # Whoever asks for the result gets the exception.
-            if isinstance(error, socket.gaierror) and error.errno == socket.EAI_NONAME:
-                name.addresses = ()
             lookup.set_exception(error)
         finally:
             self._threads.release()
