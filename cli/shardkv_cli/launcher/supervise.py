@@ -11,10 +11,12 @@ import os
 import signal
 import subprocess
 from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import BinaryIO
 
 import trio
+from shardkv_node.process.supervision import STARTING_FILE_VARIABLE
 
 from ..access import Access
 from ..address import Address
@@ -27,6 +29,7 @@ from .plan import NodeSpec
 
 LOG = "node.log"
 OUTPUT = "node.out"
+STARTING = "node.starting"
 PROBE_SECONDS = 0.1
 PROBE_TIMEOUT = 2.0
 REFRESH_SECONDS = 0.5
@@ -156,7 +159,8 @@ class Launcher:
                 self._abort_start(node, last_line(spec.home, log_before) or f"it ended ({how})")
                 return
             wait = backoff.crashed(trio.current_time())
-            self._report(node, "crashed", f"{how}, next start in {wait:g} s")
+            reason = last_line(spec.home, log_before) if node.state == "starting" else ""
+            self._report(node, "crashed", f"{how}, next start in {wait:g} s{reason and f': {reason}'}")
             node.restarts += 1
             with trio.move_on_after(wait):
                 await self._stop.wait()
@@ -164,9 +168,12 @@ class Launcher:
 
     async def _run_once(self, spec: NodeSpec, node: NodeStatus) -> int:
         """One run of one node, from its start to its exit code. Raises OSError if it cannot be spawned."""
+        with suppress(OSError):  # A node of a version before 0.12.0 would not delete it.
+            (spec.home / STARTING).unlink()
         with output_of(spec.home) as output:
             process = await trio.lowlevel.open_process(
                 list(spec.words),
+                env=os.environ | {STARTING_FILE_VARIABLE: str(spec.home / STARTING)},
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=subprocess.STDOUT,
@@ -188,10 +195,10 @@ class Launcher:
         return code
 
     async def _watch_start(self, spec: NodeSpec, node: NodeStatus) -> None:
-        """Wait until the node answers, and report that."""
+        """Wait until the node answers and has loaded its data, and report that."""
         while True:
             await trio.sleep(PROBE_SECONDS)
-            if await _answers(spec):
+            if await _answers(spec) and not _is_starting(spec):
                 break
         self._ready.add(node.port)
         self._report(node, "ready")
@@ -219,7 +226,8 @@ class Launcher:
 
 
 async def _answers(spec: NodeSpec) -> bool:
-    """The launcher has no credentials, so any reply except LOADING counts, even NOAUTH or a TLS handshake."""
+    """The launcher has no credentials, so any reply except LOADING counts, even NOAUTH or a TLS handshake. A
+    node gives those while it loads, too."""
     if "port" not in spec.ports:
         return await speaks_tls(spec.probe, PROBE_TIMEOUT)
     try:
@@ -227,6 +235,11 @@ async def _answers(spec: NodeSpec) -> bool:
             return not is_loading(await client.call("PING"))
     except Failure:
         return False
+
+
+def _is_starting(spec: NodeSpec) -> bool:
+    """A node keeps this file until it has loaded its data."""
+    return os.path.exists(spec.home / STARTING)
 
 
 def output_of(home: Path) -> BinaryIO:

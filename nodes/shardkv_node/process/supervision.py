@@ -1,4 +1,4 @@
-"""Notifies a supervisor: systemd through its socket, upstart by SIGSTOP."""
+"""Notifies a supervisor: systemd through its socket, upstart by SIGSTOP, the launcher by a file."""
 
 from __future__ import annotations
 
@@ -6,9 +6,14 @@ import os
 import signal
 import socket
 from collections.abc import Callable, MutableMapping
+from contextlib import suppress
+from pathlib import Path
 from typing import Final
 
 Say = Callable[[str, str], None]
+
+#: In this variable the launcher names a file, which the node keeps until it has loaded its data.
+STARTING_FILE_VARIABLE: Final = "SHARDKV_STARTING_FILE"
 
 _NO_SOCKET: Final = "systemd supervision requested, but NOTIFY_SOCKET not found!"
 _NO_JOB: Final = "upstart supervision requested, but UPSTART_JOB not found!"
@@ -21,6 +26,7 @@ class Supervisor:
         """``option`` is the configured value; ``auto`` detects the supervisor from the environment."""
         self._log = log
         self._environment = environment
+        self._starting_file = environment.pop(STARTING_FILE_VARIABLE, "")
         self.kind = "no"
         if option in ("upstart", "auto") and "UPSTART_JOB" in environment:
             self.kind = "upstart"
@@ -35,6 +41,9 @@ class Supervisor:
 
     def starting(self) -> None:
         """The process has begun to start."""
+        if self._starting_file:
+            with suppress(OSError):  # The launcher then goes by the node's replies alone.
+                Path(self._starting_file).touch()
         if self.kind == "upstart":
             self._log("notice", "supervised by upstart, will stop to signal readiness")
             del self._environment["UPSTART_JOB"]
@@ -46,6 +55,9 @@ class Supervisor:
 
     def ready(self) -> None:
         """Clients are served."""
+        if self._starting_file:
+            with suppress(OSError):
+                Path(self._starting_file).unlink()
         self._notify("STATUS=Ready to accept connections\n")
         self._notify("READY=1\n")
 
