@@ -7,6 +7,7 @@ import os
 import secrets
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import count, takewhile
 from pathlib import Path
 from typing import Final
 
@@ -18,10 +19,11 @@ from shardkv.config.quoting import quote
 from ..access import Access
 from ..address import Address
 from ..cluster.newborn import Place, newborn_files
+from ..cluster.plan import FEWEST_PRIMARIES
 from ..exits import Failure
 from ..launcher.kept_options import kept_file_and_port
 from ..launcher.launch import prepare
-from ..launcher.node_files import NODES_CONF
+from ..launcher.node_files import NODES_CONF, stored_nodes
 from ..launcher.plan import LaunchPlan, plan_launch
 
 #: The node options that enable per-slot load statistics.
@@ -63,6 +65,26 @@ class Home:
     newborn: Shape | None
 
 
+def earlier_homes(folder: Path, port: int) -> list[Path]:
+    """The folders of the nodes that have run here before. A permission error is reported at startup."""
+    homes = (folder / str(number) for number in count(port))
+    return list(takewhile(lambda home: os.path.exists(home / NODES_CONF), homes))
+
+
+def default_counts(folder: Path, port: int, shards: int | None, replicas: int | None) -> tuple[int, int]:
+    """The numbers of shards and replicas. One that is not given is no larger than that of the folder's cluster, so that
+    it adds no nodes."""
+    views = (stored_nodes(home) for home in earlier_homes(folder, port))
+    nodes = next((view for view in views if any(node.slots for node in view)), [])
+    owners = sum(bool(node.slots) for node in nodes)
+    shards = shards or min(FEWEST_PRIMARIES, owners or FEWEST_PRIMARIES)
+    if replicas is None:
+        replicas = 2 if shards == 1 else 1
+        if owners:
+            replicas = min(replicas, sum(node.primary is not None for node in nodes) // owners)
+    return shards, replicas
+
+
 def plan_home(
     shape: Shape, port: int, folder: Path, options: Sequence[str], command: Sequence[str], *, joins: bool
 ) -> Home:
@@ -70,9 +92,7 @@ def plan_home(
 
     Nodes that have run here before run again, unless none is to be run at all.
     """
-    earlier = 0
-    while os.path.exists(folder / str(port + earlier) / NODES_CONF):  # a permission error is reported at startup
-        earlier += 1
+    earlier = len(earlier_homes(folder, port))
     roles = ["spare"] * shape.spares if joins else shape.roles()
     if earlier and roles:
         roles = [PREVIOUS_ROLE] * earlier + ["spare"] * (len(roles) - earlier)

@@ -26,7 +26,7 @@ from . import detached, shared_options
 from .companion import Companion, require_cluster, run_keeper_only
 from .dry_run import show_dry_run
 from .gathering import gather
-from .home import COUNTING, PREVIOUS_ROLE, Shape, create_files, options_of, plan_home
+from .home import COUNTING, Shape, create_files, default_counts, earlier_homes, options_of, plan_home
 from .keeper import Keeper, default_goal
 from .keeping_options import Keeping, folder_option, keeping_options
 
@@ -117,9 +117,9 @@ def up(
         options = with_single_endpoint(options)
     if endpoint_port:
         options = (*options, "--endpoint-port", str(endpoint_port))
-    usual = 2 if shards == 1 else 1
-    shape = Shape(shards or FEWEST_PRIMARIES, usual if replicas is None else replicas, spares, hosts)
-    if seed is None and max(shape.working + spares, hosts) < FEWEST_VOTERS:
+    shape = Shape(*default_counts(folder, port, shards, replicas), spares, hosts)
+    is_new = not earlier_homes(folder, port)
+    if is_new and seed is None and max(shape.working + spares, hosts) < FEWEST_VOTERS:
         raise click.UsageError(
             f"a cluster needs at least {FEWEST_VOTERS} nodes, so that most of them survive a failure: raise "
             "--replicas, or add a witness with --spares 1"
@@ -146,7 +146,6 @@ def up(
             homes = [node.home for node in plan.nodes]
             kept_options.begin_aofs(homes, shared)
             if seed is None:
-                is_new = PREVIOUS_ROLE not in home.roles
                 shared_options.share(plan.folder, homes, shared, kept, shape.replicas if is_new else replicas)
 
         def launch(joined: Callable[[], None] = lambda: None) -> int:

@@ -24,7 +24,7 @@ from shardkv.config.quoting import to_bytes
 from shardkv.config.rewrite import SIGNATURE
 from shardkv.config.texts import read_text
 
-from ..cluster.view import parse_node
+from ..cluster.view import NodeLine, parse_node
 from . import launch_conf
 
 NODE_CONF: Final = "node.conf"
@@ -95,12 +95,17 @@ def ports_in(folder: Path) -> list[int]:
     return sorted(int(name) for name in names if name.isdecimal())
 
 
+def stored_nodes(home: Path) -> list[NodeLine]:
+    """The nodes in a node's nodes.conf. There are none if it cannot be read."""
+    try:
+        return [parse_node(line) for line in _text(home / NODES_CONF).splitlines() if not line.startswith("vars ")]
+    except (OSError, ValueError):
+        return []
+
+
 def may_hand_over(home: Path) -> bool:
     """Whether a node's nodes.conf says that it is a primary with a replica on another host."""
-    try:
-        lines = [parse_node(line) for line in _text(home / NODES_CONF).splitlines() if not line.startswith("vars ")]
-    except (OSError, ValueError):
-        return False
+    lines = stored_nodes(home)
     return any(line.primary == own.id and line.host != own.host for own in lines if own.myself for line in lines)
 
 

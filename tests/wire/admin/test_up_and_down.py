@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import signal
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -14,7 +15,7 @@ from shardkv_cli.launcher.processes import read_record
 from tests.support.forks import run_admin, run_node
 from tests.support.ports import free_run_of_ports
 from tests.support.processes import Node, wait_for
-from tests.support.wire import Client
+from tests.support.wire import Client, request
 
 pytestmark = pytest.mark.wire
 
@@ -63,6 +64,28 @@ def test_up_returns_with_a_cluster_that_down_stops(folder: Path) -> None:
     assert not record.living
     assert (folder / f"cluster/{port}/dump.rdb").exists()
     assert json.loads(run_admin("down", "--json", folder=folder).stdout)["result"] == "unchanged"
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("shape", [("--shards", 1), pytest.param(("--replicas", 0), marks=pytest.mark.long)])
+def test_a_second_up_keeps_the_shape_and_shows_why_a_node_cannot_load_its_aof(folder: Path, shape: tuple) -> None:
+    port = free_run_of_ports(6)
+
+    def up(*words: object) -> subprocess.CompletedProcess[str]:
+        return run_admin("up", "-d", "--port", port, *words, folder=folder, REDISCLI_AUTH="secret")
+
+    assert up(*shape, "--appendonly", "yes").returncode == 0
+    assert run_admin("down", folder=folder).returncode == 0
+    assert up().returncode == 0
+    assert read_record(folder / "cluster").ports == [port, port + 1, port + 2]
+    assert run_admin("down", folder=folder).returncode == 0
+
+    # The node answers NOAUTH for as long as it loads the valid part.
+    with max(folder.glob(f"cluster/{port}/appendonlydir/*.incr.aof")).open("ab") as aof:
+        aof.write(request("SET", "b", 1) * 1_000_000 + b"garbage\r\n")
+    failed = up()
+    assert (failed.returncode, "Bad file format" in failed.stderr) == (1, True), failed.stderr
+    assert f"port {port}: ready" not in (folder / "cluster/launch.log").read_text()
 
 
 def test_up_reports_a_node_that_cannot_start_and_leaves_nothing_running(folder: Path) -> None:
