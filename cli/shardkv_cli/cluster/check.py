@@ -23,10 +23,11 @@ from .placement import choose_shard, overlap, spreading_failovers
 from .plan import FEWEST_VOTERS
 from .remedies import remedy
 from .replica_data import compare_replicas, differing_replicas
-from .risks import electable_shards, is_catching_up, risks, voters_of
+from .risks import electable_shards, is_catching_up, risks
 from .single_endpoint import is_endpoint_option
 from .stale_nodes import stale_nodes
-from .survey import NodeReport, Survey, survey
+from .survey import NodeReport, Survey, survey, voters_of
+from .verdicts import was_reset
 from .view import SLOTS, show_ranges, signature, to_ranges
 
 #: A lock of this age, in milliseconds, is reported.
@@ -81,9 +82,11 @@ def coverage(seen: Survey) -> Iterator[Finding]:
 
 
 def unhealthy(seen: Survey) -> Iterator[Finding]:
-    """Nodes that are unreachable, are marked as failed, or report the cluster down."""
+    """Nodes that are unreachable, were reset, are marked as failed, or report the cluster down."""
     for node in seen.nodes:
         place = (str(node.address),)
+        if was_reset(seen, node):
+            yield Finding("reset", f"{node.address} got CLUSTER RESET, and the other nodes still list it", place)
         if node.failure is not None:
             text = node.failure if str(node.address) in node.failure else f"{node.address} {node.failure}"
             yield Finding("unreachable", text, place)
@@ -291,10 +294,10 @@ def foreign_replicas(seen: Survey) -> Iterator[Finding]:
 
 
 def replaced_data(seen: Survey) -> Iterator[Finding]:
-    """The files that nodes have kept, because a full sync has replaced data of which the primary may lack some."""
+    """The files that nodes have kept, because a full sync or a reset has replaced data that may exist nowhere else."""
     for node in seen.nodes:
         if folders := ", ".join(node.replaced_data):
-            text = f"{node.address} keeps its data from before a full sync in its directory: {folders}"
+            text = f"{node.address} keeps its data from before a full sync or a reset in its directory: {folders}"
             yield Finding("replaced-data", text, (str(node.address),), serious=False)
 
 

@@ -17,6 +17,7 @@ from .remedies import remedy
 from .risks import KINDS
 from .stale_nodes import stale_nodes
 from .survey import NodeReport, Survey
+from .verdicts import without_reset_nodes
 from .view import SLOTS
 
 #: The warnings about the layout, which mean little while hosts are missing or changing.
@@ -58,7 +59,7 @@ def _labelled(label: str, lines: Sequence[str]) -> Iterator[str]:
 def _as_most_voters_see_it(seen: Survey) -> Survey:
     """The node that was asked may be cut off, and then knows nothing of the latest failovers."""
     cut_off = cut_off_nodes(seen)
-    contact = next((node for node in seen.nodes if node.view and node not in cut_off), None)
+    contact = next((node for node in without_reset_nodes(seen).nodes if node.view and node not in cut_off), None)
     if contact is None or not cut_off:
         return seen
     lines = {line.id: line for line in contact.view or ()}

@@ -98,6 +98,7 @@ async def examine_one(address: Address, access: Access) -> Member:
         bus_port, zone = own.bus_port or address.port + BUS_OFFSET, info.get("availability_zone", "")
         place = Address(client.ip, address.port)
         kept = {"has_epoch": bool(own.epoch), "has_records": "cluster_records_kept" in cluster}
+        kept["was_member"] = kept["has_records"] or cluster.get("cluster_current_epoch", "0") != "0"
         return Member(own.id, place, bus_port, zone, await knows_voters(client), **kept)
 
 

@@ -12,10 +12,9 @@ from ..shell_commands import admin_command, redis_cli_command, waiting_command
 from .copies import heirs_of
 from .findings import Cause, Finding
 from .intentions import HOST_CHANGE, WANTED_REPLICAS, Change, unfinished_change
-from .remedies import absent_nodes, host_name, needs_recovery, recovery_command
-from .risks import voters_of
-from .survey import NodeReport, Survey
-from .verdicts import Verdict, has_shown_life, how_to_reach, verdict_on
+from .remedies import absent_nodes, for_reset_node, host_name, needs_recovery, recovery_command
+from .survey import NodeReport, Survey, voters_of
+from .verdicts import Verdict, has_shown_life, how_to_reach, verdict_on, was_reset
 
 _REFUSALS: Final = frozenset({"not-ready", "durability", "refuses-writes"})
 _CHANGING_ROLES: Final = frozenset({"state", "disagreement", "conflict", "copying"})
@@ -56,14 +55,11 @@ def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
     if stopping := [node for node in seen.nodes if node.is_stopping]:
         advice = ["if this is a restart, wait:", waiting_command(seen.asked)]
         causes.append(Cause([f"a shutdown has begun on {_named(seen, stopping)}."], advice, symptoms(_OUTAGE)))
-    unheard = cut_off_nodes(seen)
-    if reset := list(filter(seen.was_reset, unheard)):
+    if reset := [node for node in seen.nodes if was_reset(seen, node)]:
         text = f"{_named(seen, reset)} got CLUSTER RESET, and the other nodes still list it."
-        advice = ["take it out with remove-node, or bring it back as a replica:"]
-        advice.append(admin_command("add-node", reset[0].address, seen.asked, "--replica"))
-        causes.append(Cause([text], advice, symptoms(_OUTAGE)))
+        causes.append(Cause([text], _advice_for_reset(seen, reset[0]), symptoms(_OUTAGE | {"reset"})))
     # A node that cannot write its nodes.conf falls silent on the bus.
-    cut_off = [node for node in unheard if node not in reset]
+    cut_off = [node for node in cut_off_nodes(seen) if node not in reset]
     if cut_off := [node for node in cut_off if all(node.host != other.host for other in faulty)]:
         ports = ", ".join(map(str, sorted({node.line.bus_port for node in cut_off})))
         text = f"the other nodes cannot reach {_named(seen, cut_off)}, although this tool can."
@@ -142,7 +138,7 @@ def _advice_for_loss(seen: Survey, lost: Sequence[NodeReport]) -> list[str]:
         return ["start what is down, or repair the network. No node is given up until this tool can ask all that run."]
     effect, command = _way_without(seen, lost)
     if not (down := _not_reinstalled(seen, lost)):
-        return [f"if those files are gone for good, {effect}:", command]
+        return [f"if those files are gone for good, as after CLUSTER RESET HARD, {effect}:", command]
     them, they_are = ("them", "they are") if _are_several(seen, down) else ("it", "it is")
     return [
         f"start {them} again, or repair the network. That gives up no write.",
@@ -172,6 +168,11 @@ def _way_without(seen: Survey, lost: Sequence[NodeReport]) -> tuple[str, str]:
     return f"start empty nodes on a NEW_HOST, and replace {first[0].host}", Change(new, first[0].host).command(
         seen.asked
     )
+
+
+def _advice_for_reset(seen: Survey, node: NodeReport) -> list[str]:
+    removal = admin_command("remove-node", seen.asked, node.line.id[:8])
+    return for_reset_node(seen, node).lines + ([] if node.line.slots else ["Or take it out for good:", removal])
 
 
 def _advice_for_disks(seen: Survey, faulty: Sequence[NodeReport]) -> list[str]:

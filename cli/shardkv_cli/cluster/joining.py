@@ -19,10 +19,10 @@ from ..exits import Failure, run
 from ..render import Progress, errors_as_json, finish, show
 from ..waiting import PATIENCE
 from .forming import examine_one, form
-from .members import attach, join, remove_from_cluster
+from .members import attach, join, remove_from_cluster, without_ban
 from .plan import FEWEST_VOTERS, MOST_VOTERS, ClusterPlan, arrange
 from .survey import NodeReport, Survey, read_view, survey
-from .verdicts import has_failed
+from .verdicts import Verdict, has_failed, verdict_on, was_reset
 from .view import NodeLine
 from .voters import change_voters
 
@@ -55,8 +55,10 @@ async def advance(node: Address, peers: Sequence[Address], access: Access) -> st
     for peer, view in known.items():
         if any(line.slots for line in view):
             seen = await survey(peer, access)
-            primary = _serving_primary(seen)
-            await join(seen, await examine_one(node, access), primary, access)
+            # The primary may be waiting for the vote of a node that was reset.
+            is_missed = any(was_reset(seen, each) for each in seen.nodes if each.line.id == _id_in(own))
+            primary = _serving_primary(seen, may_lack_votes=is_missed)
+            await join(seen, await without_ban(seen, node, await examine_one(node, access), access), primary, access)
             return f"joined as a replica of {primary.address}"
     if _ids_of(views, _id_in(own))[0] != _id_in(own):
         raise Failure(f"{peers[0]} has not begun the cluster")
@@ -73,12 +75,12 @@ def _ids_of(views: Sequence[View | Failure], own: str) -> list[str]:
     return ids
 
 
-def _serving_primary(seen: Survey) -> NodeReport:
+def _serving_primary(seen: Survey, *, may_lack_votes: bool = False) -> NodeReport:
     """The shard's primary. Raises Failure while there is none that serves."""
     owners = [node for node in seen.nodes if node.line.slots]
     if len(owners) != 1:
         raise Failure(f"the cluster of {seen.asked} has {len(owners)} shards, and join is for one; use add-node")
-    if owners[0].failure is not None or owners[0].cluster_state != "ok":
+    if verdict_on(seen, owners[0]) is not Verdict.ANSWERS or (owners[0].cluster_state != "ok" and not may_lack_votes):
         raise Failure(
             "no primary serves yet (only if most voters are lost for good: run failover --takeover on a surviving "
             "replica, or voters --auto --force on a surviving primary)"
@@ -100,10 +102,11 @@ async def _settle(seen: Survey, own: str, views: Sequence[View | Failure], acces
         await attach(seen, me, primary, access)
         return f"became a replica of {primary.address}"
     ids = _ids_of(views, own)
-    if not all(peer in members and members[peer].failure is None and members[peer].linked for peer in ids):
+    present = {node.line.id for node in seen.nodes if verdict_on(seen, node) is Verdict.ANSWERS}
+    if not all(peer in present and members[peer].linked for peer in ids):
         raise Failure("not all peers have joined and copied the data")
     for node in seen.nodes:
-        if node.line.id not in ids and node.failure is not None:
+        if node.line.id not in ids and node.line.id not in present:
             if not has_failed(seen, node):
                 raise Failure(f"{node.address} is no peer and does not answer, but is not marked as failed")
             await remove_from_cluster(seen, node, access)

@@ -49,7 +49,7 @@ from .remedies import for_lost_node
 from .reshard import lines_of
 from .single_endpoint import match_options
 from .survey import NodeReport, Survey, read_linked, read_options, read_view, survey
-from .verdicts import require_lost
+from .verdicts import require_lost, without_reset_nodes
 from .voters import best_voters, change_voters, voters_without
 
 #: How long it may take until all nodes have connected to a new one.
@@ -65,7 +65,8 @@ async def all_nodes_see(seen: Survey, access: Access, node: str, primary: str | 
         # The role is not checked: a keeper may already have assigned one.
         return line is not None and line.joined and primary in (None, line.primary)
 
-    return all(all_or_first_failure(await each([r for r in seen.nodes if r.failure is None], ask)))
+    members = without_reset_nodes(seen).nodes
+    return all(all_or_first_failure(await each([r for r in members if r.failure is None], ask)))
 
 
 # add-node -----------------------------------------------------------------------------------------------------------
@@ -79,6 +80,7 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
 
 
 async def _introduce(seen: Survey, member: Member, primary: NodeReport | None, access: Access) -> None:
+    seen = without_reset_nodes(seen)
     first = next(node for node in seen.nodes if node.failure is None)
     async with connect(member.address, access) as client, connect(first.address, access) as friend:
         for warning in await match_options(client, friend, await configurations(seen, access)):
@@ -127,7 +129,8 @@ async def _ip_of(place: Address, access: Access) -> str:
 
 async def _restore_voters(seen: Survey, access: Access) -> None:
     if 0 < sum(node.votes for node in seen.nodes) < FEWEST_VOTERS:  # it had shrunk below three nodes
-        grown = await survey(next(node.address for node in seen.nodes if node.failure is None), access)
+        contact = next(node.address for node in without_reset_nodes(seen).nodes if node.failure is None)
+        grown = await survey(contact, access)
         await change_voters(grown, best_voters(grown), access)
 
 
@@ -162,6 +165,18 @@ async def with_new_id(place: Address, access: Access) -> Member:
     """Renew an empty node that this cluster does not list. Any records are of no use, and its ID may be banned."""
     async with connect(place, access) as client:
         await reset(client, "HARD")
+    return await examine_one(place, access)
+
+
+async def without_ban(seen: Survey, place: Address, member: Member, access: Access) -> Member:
+    """Give an empty node a new ID if the cluster may have forgotten its present one, so that it waits for no ban. One
+    that the cluster still lists keeps its ID, and with it its vote."""
+    if not member.was_member or any(node.line.id == member.id for node in seen.nodes):
+        return member
+    if member.has_records:
+        return await with_new_id(place, access)
+    async with connect(place, access) as client:
+        await client.call("CLUSTER", "RESET", "HARD")  # If this user may not do that, the node joins after any ban.
     return await examine_one(place, access)
 
 
@@ -221,7 +236,7 @@ async def wait_until_serving(address: Address, access: Access) -> None:
 
 def primary_for(member: Member, seen: Survey) -> NodeReport:
     """The primary that needs this node as a replica most."""
-    if not (shards := seen.live_shards()):
+    if not (shards := without_reset_nodes(seen).live_shards()):
         raise Unchanged("no primary with slots answers; if one has failed, wait for its failover")
     # The cluster may know the node's host by a name.
     hosts = {node.ip: node.host for node in seen.nodes} | {node.host: node.host for node in seen.nodes}
@@ -282,7 +297,8 @@ def add_node(
         member = run(lambda: examine_one(new, access))
         if head is None and replica:
             head = primary_for(member, seen)
-        contacts = [node for node in (head, *seen.nodes) if node is not None and node.failure is None][:1]
+        members = without_reset_nodes(seen).nodes
+        contacts = [node for node in (head, *members) if node is not None and node.failure is None][:1]
         both = [*(Member(node.line.id, node.address, node.line.bus_port) for node in contacts), member]
         show(*run(lambda: require_compatible(both, access, replicas=head is not None)), err=True)
         role = f"replica of {head.address}" if head is not None else "primary without slots"
@@ -293,10 +309,9 @@ def add_node(
         confirmed(f"Add {line}?", yes=yes)
         undo = f"{admin_command('remove-node', address, new)} if status lists it, or else CLUSTER RESET on {new}"
         with if_unfinished(f"it may have joined in part: run {undo}, and then add it again"):
-            if member.has_records and all(node.line.id != member.id for node in seen.nodes):
-                member = run(lambda: with_new_id(new, access))
+            member = run(lambda: without_ban(seen, new, member, access))
             run(lambda: join_or_reset(seen, member, head, access))
-        if all(node.cluster_state == "ok" for node in seen.nodes):
+        if all(node.cluster_state == "ok" for node in members):
             run(lambda: wait_until_serving(new, access))
         advice = _how_to_keep(seen, head) if head else run(lambda: _how_to_give_slots(new, member, address, access))
     finish("add-node", "done", as_json, f"Added {line}; all nodes know it.{advice}", id=member.id, role=role)

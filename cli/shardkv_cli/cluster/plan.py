@@ -58,6 +58,7 @@ class Member:
     can_vote: bool = True  #: it can have a voter list, which Redis and releases before 0.5.0 cannot
     has_epoch: bool = False  #: it has kept its config epoch through a soft reset
     has_records: bool = False  #: it has kept the records of a voter through a soft reset
+    was_member: bool = False  #: it has kept its ID through a soft reset, so its former cluster may ban it
 
     @property
     def host(self) -> str:

@@ -8,8 +8,7 @@ from dataclasses import dataclass
 from ..exits import Unchanged
 from .copies import heirs_of, is_ahead, running_replicas
 from .remedies import absent_nodes, host_name
-from .risks import voters_of
-from .survey import NodeReport, Survey
+from .survey import NodeReport, Survey, voters_of
 from .verdicts import has_shown_life, require_lost, why_not_lost
 from .view import show_ranges
 

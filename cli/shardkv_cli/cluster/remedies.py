@@ -18,7 +18,7 @@ from .migration.plan import slots_of
 from .plan import Member
 from .stale_nodes import stale_nodes
 from .survey import NodeReport, Survey
-from .verdicts import Verdict, how_to_reach, verdict_on
+from .verdicts import Verdict, how_to_reach, verdict_on, was_reset
 from .view import SLOTS
 
 
@@ -64,8 +64,19 @@ def recovery_command(seen: Survey) -> str:
     return admin_command("recover", seen.asked, *options, *["--give-up-lost-slots"] * has_lost_shard)
 
 
+def for_reset_node(seen: Survey, node: NodeReport) -> Advice:
+    """How a node returns that the cluster still lists after its reset."""
+    words = ("add-node", node.address, seen.asked)
+    if node.line.slots and not heirs_of(seen, node):
+        return Advice("Bring it back, and then check again for its slots", admin_command(*words))
+    when = ", once a replica has taken its slots" if node.line.slots else ""
+    return Advice(f"Bring it back as a replica{when}", admin_command(*words, "--replica"))
+
+
 def for_lost_node(seen: Survey, node: NodeReport) -> Advice:
     """What to do about a node that does not answer, or that its peers count as failed."""
+    if was_reset(seen, node):
+        return for_reset_node(seen, node)
     if node.has_disk_fault:
         return _for_refusal(seen, node)
     if node.is_stopping:
@@ -117,6 +128,8 @@ def _for_outage(seen: Survey, node: NodeReport) -> Advice:
 def _for_disagreement(seen: Survey, node: NodeReport) -> Advice:
     if lost := [each for each in seen.nodes if each.failure is not None]:  # a new node never hears of a failed one
         return for_lost_node(seen, min(lost, key=lambda each: not each.line.slots))
+    if reset := [each for each in seen.nodes if was_reset(seen, each)]:
+        return for_reset_node(seen, reset[0])
     members = {each.line.id for each in seen.nodes}
     for each in seen.nodes:
         known = {line.id: line for line in each.view or () if line.joined}
@@ -215,6 +228,7 @@ REMEDIES: Final[dict[str, Callable[[Survey, NodeReport], Advice]]] = {
     "disagreement": _for_disagreement,
     "unreachable": for_lost_node,
     "failing": for_lost_node,
+    "reset": for_reset_node,
     "state": _for_outage,
     "transaction": _for_transaction,
     "unlinked": _for_unlinked_replica,

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from ..shell_commands import admin_command, redis_cli_command
 from .placement import overlap
 from .plan import FEWEST_VOTERS
-from .survey import NodeReport, Survey
+from .survey import NodeReport, Survey, voters_of
 from .voters import best_voters
 
 KINDS: Final = frozenset({"ineligible", "host-votes", "host-nodes", "host-shard", "host-replicas"})
@@ -75,11 +75,6 @@ def electable_shards(seen: Survey) -> list[list[NodeReport]]:
         [owner, *(replica for replica in replicas if not _never_elected(replica, owner))]
         for owner, *replicas in seen.live_shards()
     ]
-
-
-def voters_of(seen: Survey) -> list[NodeReport]:
-    """The nodes on the voter list, or without one, the primaries with slots."""
-    return [node for node in seen.nodes if node.votes] or [node for node in seen.nodes if node.line.slots]
 
 
 def _add_node(seen: Survey, *options: object) -> str:

@@ -105,7 +105,7 @@ class NodeReport:
     has_data_of_another_shard: bool = False  #: it is a replica that has changed its shard, and awaits its full sync
     refuses_full_sync: bool = False
     is_replaced: bool = False  #: it is a primary that knows of its successor, but cannot follow it
-    replaced_data: tuple[str, ...] = ()  #: the folders in its ``dir`` with its files from before a full sync
+    replaced_data: tuple[str, ...] = ()  #: the folders in its ``dir`` with its files from before a sync or a reset
     no_copy_because: str = ""  #: why it is a replica without a whole copy of its shard; since 0.11.0
     # For all versions:
     sign_of_life: SignOfLife | None = None  #: if it has a ``failure``
@@ -204,11 +204,6 @@ class Survey:
         """The number of replicas that the cluster has stored for its shards, or 0 if it has none."""
         return max((node.wanted_replicas for node in self.nodes), default=0)
 
-    def was_reset(self, node: NodeReport) -> bool:
-        """Whether a node answers under its ID, but knows neither a slot nor another node of the cluster."""
-        view = node.view or ()
-        return len(self.nodes) > 1 and len(view) == 1 and not view[0].slots
-
     def primary_of(self, replica: NodeReport) -> NodeReport | None:
         return next((node for node in self.nodes if node.line.id == replica.line.primary), None)
 
@@ -219,6 +214,11 @@ class Survey:
             if node.line.primary in shards and node.is_live:
                 shards[node.line.primary].append(node)
         return list(shards.values())
+
+
+def voters_of(seen: Survey) -> list[NodeReport]:
+    """The nodes on the voter list, or without one, the primaries with slots."""
+    return [node for node in seen.nodes if node.votes] or [node for node in seen.nodes if node.line.slots]
 
 
 class _StuckOnDisk(Failure):

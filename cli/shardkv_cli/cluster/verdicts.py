@@ -3,6 +3,8 @@
 A node that runs can acknowledge writes. If the cluster gave it up, it could have two primaries for one slot. So a node
 is *lost* only if it shows this tool no sign of life, and every running voter has stopped hearing it. Only a lost node
 may be given up. A node that has merely failed can be replaced, because that takes nothing from it.
+
+A node that *was reset* answers under its ID, but has left. It counts as failed, and CLUSTER MEET brings it back.
 """
 
 from __future__ import annotations
@@ -12,14 +14,14 @@ from enum import Enum, auto
 from typing import Final
 
 from ..exits import Unchanged
-from .risks import voters_of
-from .survey import NodeReport, SignOfLife, Survey
+from .survey import NodeReport, SignOfLife, Survey, voters_of
 
 
 class Verdict(Enum):
     """What is known about a node now."""
 
     ANSWERS = auto()
+    RESET = auto()  #: it answers under its ID, but knows neither a slot nor another node
     MAY_RUN = auto()  #: this tool cannot ask it, but nothing proves that it has stopped
     LOST = auto()
     REINSTALLED = auto()  #: it is lost, and a node without its files has its address
@@ -44,12 +46,23 @@ _STEPS: Final = {
 def verdict_on(seen: Survey, node: NodeReport) -> Verdict:
     """The verdict on a node of this survey."""
     if node.failure is None:
-        return Verdict.ANSWERS
+        view = node.view or ()
+        return Verdict.RESET if len(seen.nodes) > 1 and len(view) == 1 and not view[0].slots else Verdict.ANSWERS
     if has_shown_life(node) or _who_may_hear(seen, node):
         return Verdict.MAY_RUN
     # A node that has lost its address to another one, and whose last address nobody remembers, cannot be asked again.
     is_nowhere = "noaddr" in node.line.flags and node.former_address is None
     return Verdict.REINSTALLED if node.is_address_taken or is_nowhere else Verdict.LOST
+
+
+def was_reset(seen: Survey, node: NodeReport) -> bool:
+    """Whether the cluster still lists a node that CLUSTER RESET SOFT has taken out of it."""
+    return verdict_on(seen, node) is Verdict.RESET
+
+
+def without_reset_nodes(seen: Survey) -> Survey:
+    """The survey without the nodes that were reset, which can neither introduce a node nor learn of one."""
+    return Survey(seen.asked, tuple(node for node in seen.nodes if not was_reset(seen, node)))
 
 
 def has_shown_life(node: NodeReport) -> bool:
@@ -58,8 +71,9 @@ def has_shown_life(node: NodeReport) -> bool:
 
 
 def has_failed(seen: Survey, node: NodeReport) -> bool:
-    """Whether a node does not answer, and the cluster goes on without it. It may still run."""
-    return node.failure is not None and ("fail" in node.line.flags or verdict_on(seen, node) is Verdict.REINSTALLED)
+    """Whether a node does not answer as a member, and the cluster goes on without it. It may still run."""
+    is_out = verdict_on(seen, node) in (Verdict.RESET, Verdict.REINSTALLED)
+    return is_out or (node.failure is not None and "fail" in node.line.flags)
 
 
 def suspects(observer: NodeReport, node: NodeReport) -> bool:

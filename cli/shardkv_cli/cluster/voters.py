@@ -15,6 +15,7 @@ from ..waiting import until
 from .placement import overlap
 from .plan import FEWEST_VOTERS, choose_voters
 from .survey import NodeReport, Survey, read_view, read_voters
+from .verdicts import was_reset
 
 #: Seconds for each voter that joins or leaves. While a node is down, such a step takes a node timeout.
 STEP_SECONDS = 60.0
@@ -50,7 +51,7 @@ async def set_voters(places: Sequence[Address], ids: Sequence[str], access: Acce
 
 def running(seen: Survey) -> list[NodeReport]:
     """The nodes that can be given a vote: voters first, and spares last."""
-    nodes = [node for node in seen.nodes if node.failure is None and node.line.joined and not seen.was_reset(node)]
+    nodes = [node for node in seen.nodes if node.failure is None and node.line.joined and not was_reset(seen, node)]
     return sorted(nodes, key=lambda node: (not node.votes, not (node.line.slots or node.line.primary)))
 
 
@@ -72,7 +73,7 @@ def voters_without(seen: Survey, leaving: NodeReport) -> list[NodeReport]:
 async def change_voters(seen: Survey, voters: Sequence[NodeReport], access: Access, *, force: bool = False) -> None:
     """Make these nodes the voters. Raises Failure."""
     places = [node.address for node in running(seen)]
-    away = {node.line.id for node in seen.nodes if node.votes and seen.was_reset(node)}
+    away = {node.line.id for node in seen.nodes if node.votes and was_reset(seen, node)}
 
     async def are_missed() -> bool:
         async with connect(places[0], access) as client:

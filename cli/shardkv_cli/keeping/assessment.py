@@ -11,7 +11,7 @@ from ..cluster.findings import Finding
 from ..cluster.migration.plan import slots_of
 from ..cluster.risks import KINDS
 from ..cluster.survey import NodeReport, Survey
-from ..cluster.verdicts import Verdict, has_failed, verdict_on
+from ..cluster.verdicts import Verdict, has_failed, verdict_on, was_reset
 from .model import ClusterModel, Member
 
 #: Findings of ``check`` that are no reason to wait: too few replicas or shards is what a keeper is for.
@@ -28,8 +28,8 @@ class Silence:
         self._since: dict[str, float] = {}
 
     def failed(self, seen: Survey, now: float) -> frozenset[str]:
-        """The ids of nodes that have failed, and have not answered for longer than the limit."""
-        silent = [node for node in seen.nodes if node.failure is not None]
+        """The ids of nodes that have failed, and have not answered as members for longer than the limit."""
+        silent = [node for node in seen.nodes if verdict_on(seen, node) is not Verdict.ANSWERS]
         self._since = {node.line.id: self._since.get(node.line.id, now) for node in silent}
         late = (node for node in silent if now - self._since[node.line.id] >= self._patience)
         return frozenset(node.line.id for node in late if has_failed(seen, node))
@@ -39,7 +39,7 @@ def is_inside(place: Address, seen: Survey) -> bool:
     """Whether the node at ``place``, whose own view is ``seen``, is a member. A node that left has no peers; one that
     was forgotten while it was down still considers itself a member."""
     own = next((node.line.id for node in seen.nodes if node.address == place), None)
-    owners = [node for node in seen.nodes if node.line.slots and node.view is not None]
+    owners = [node for node in seen.nodes if node.line.slots and verdict_on(seen, node) is Verdict.ANSWERS]
     return len(seen.nodes) > 1 and all(any(line.id == own for line in owner.view or ()) for owner in owners)
 
 
@@ -51,6 +51,14 @@ def model_of(seen: Survey, lost: Collection[str] = (), strangers: Collection[Add
         strangers=tuple(sorted(strangers)),
         wanted_replicas=seen.wanted_replicas,
     )
+
+
+def with_returning(model: ClusterModel, seen: Survey, postponed: Collection[Address] = ()) -> ClusterModel:
+    """The model in which the keeper brings back the nodes that are gone because they were reset. One that still has
+    slots must be replaced by a failover first."""
+    reset = {node.line.id for node in seen.nodes if was_reset(seen, node) and node.address not in postponed}
+    gone = {member.id for member in model.members if member.gone and not member.slots}
+    return replace(model, returning=frozenset(reset & gone))
 
 
 def _member(seen: Survey, node: NodeReport, gone: bool) -> Member:

@@ -20,7 +20,7 @@ from ..cluster.voters import change_voters
 from ..exits import Failure
 from ..render import Progress
 from ..waiting import until
-from .model import Attach, Forget, HandOver, Join, MoveSlots, Release, SetVoters, Step
+from .model import Attach, Forget, HandOver, Join, MoveSlots, Rejoin, Release, SetVoters, Step
 
 #: Seconds allowed for re-adding a removed node, even if the keeper is being stopped.
 FINISHING_SECONDS: Final = 15.0
@@ -36,6 +36,8 @@ async def carry_out(step: Step, seen: Survey, access: Access) -> None:
             raise Failure(f"{reason}; check says what to do")
         case Join(place):
             await admit(place, seen, access)
+        case Rejoin(member, head):
+            await join(seen, await examine_one(member.address, access), nodes[head.id] if head else None, access)
         case Attach(spare, primary):
             await attach(seen, nodes[spare.id], nodes[primary.id], access)
         case Release(replica):

@@ -28,7 +28,7 @@ from ..cluster.plan import PlanError
 from ..cluster.preflight import require_compatible
 from ..cluster.remedies import for_lost_node
 from ..cluster.survey import NodeReport, Survey, read_view, survey
-from ..cluster.verdicts import has_failed, why_not_lost
+from ..cluster.verdicts import has_failed, was_reset, why_not_lost
 from ..cluster.voters import knows_voters
 from ..exits import Failure, Resumable, Unchanged
 from ..render import show
@@ -212,8 +212,8 @@ class HostChange:
     def _lost(self, seen: Survey) -> set[str]:
         """The ids of the nodes that no step waits for: failed ones, and leaving ones that have been reset."""
         failed = {node.line.id for node in seen.nodes if has_failed(seen, node)}
-        alone = {node.line.id for node in seen.nodes if node.view is not None and len(node.view) == 1}
-        return (failed if self._failed is None else failed & (self._failed | self._leaving)) | (alone & self._leaving)
+        failed -= {node.line.id for node in seen.nodes if was_reset(seen, node)} - self._leaving
+        return failed if self._failed is None else failed & (self._failed | self._leaving)
 
     def _model(self, seen: Survey) -> ClusterModel:
         members = model_of(seen, self._lost(seen)).members
@@ -248,7 +248,8 @@ class HostChange:
         """What the next step has to wait for, if anything. Raises Failure if waiting cannot help."""
         lost = self._lost(seen)
         for node in seen.nodes:
-            if node.line.id in self._leaving and has_failed(seen, node) and (reason := why_not_lost(seen, node)):
+            is_silent = node.line.id in self._leaving & lost and not was_reset(seen, node)
+            if is_silent and (reason := why_not_lost(seen, node)):
                 return reason
             if node.line.slots and node.line.id in lost:
                 if not heirs_of(seen, node):

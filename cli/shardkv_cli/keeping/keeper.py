@@ -18,12 +18,12 @@ from ..cluster.survey import Survey, survey
 from ..cluster.verdicts import has_failed
 from ..cluster.view import SLOTS
 from ..exits import Failure
-from .assessment import Silence, is_inside, model_of
+from .assessment import Silence, is_inside, model_of, with_returning
 from .costs import Meter, costs_now
 from .election import KeeperElection
 from .execution import admit, carry_out, moves_of
 from .keeper_log import KeeperLog
-from .model import ClusterModel, Join, MoveSlots, Release, Step
+from .model import ClusterModel, Join, MoveSlots, Rejoin, Release, Step
 from .planner import Goal, Idle, next_step, plan, tightened
 
 MINUTE: Final = 60.0
@@ -113,7 +113,7 @@ class Keeper:
         is_ours = await election.is_ours(seen)
         lost = self._silence.failed(seen, trio.current_time())
         strangers = await outside(seen, self._expected(), self._access)
-        model = model_of(seen, lost, strangers)
+        model = with_returning(model_of(seen, lost, strangers), seen, self._postponed())
         if self._wants is None and not model.doubts:
             self._wants = self._wants_of(model)  # also on standby, so that the shape is known after a takeover
         if self._wants is not None and model.wanted_replicas:  # An operator may have changed it.
@@ -129,7 +129,7 @@ class Keeper:
     def _stand_by(model: ClusterModel) -> Step | Idle:
         """A standby keeper's only work: joining its own nodes, which other keepers do not know."""
         if model.strangers and model.is_sound:
-            return next_step(model, Goal(0, 0))
+            return next_step(replace(model, returning=frozenset()), Goal(0, 0))
         return Idle("another keeper is active for this cluster")
 
     async def _next(self, seen: Survey, model: ClusterModel) -> Step | Idle:
@@ -159,6 +159,8 @@ class Keeper:
                 self._removed.add(step.replica.address)
             if isinstance(step, Join):
                 self._refused[step.node] = trio.current_time()
+            if isinstance(step, Rejoin):  # It is replaced like a node that has failed.
+                self._refused[step.node.address] = trio.current_time()
             log.step("failed", step, seen.asked, error=failure.message)
         else:
             log.step("done", step, seen.asked)
@@ -168,7 +170,7 @@ class Keeper:
         Raises Failure."""
         seen = await self.look()
         lost = {node.line.id for node in seen.nodes if has_failed(seen, node)}
-        model = model_of(seen, lost, set(coming) - {node.address for node in seen.nodes})
+        model = with_returning(model_of(seen, lost, set(coming) - {node.address for node in seen.nodes}), seen)
         if model.is_sound:
             model = replace(model, costs=await self._costs(seen))
         steps, rest = plan(model, replace(self._wants_of(model), slots=SLOTS))
@@ -207,9 +209,11 @@ class Keeper:
 
     def _expected(self) -> set[Address]:
         """The nodes that should belong to the cluster, except those that have just been refused."""
+        return {*self._own(), *self._removed} - self._postponed()
+
+    def _postponed(self) -> set[Address]:
         now = trio.current_time()
-        postponed = {place for place, since in self._refused.items() if now - since < RETRY_SECONDS}
-        return {*self._own(), *self._removed} - postponed
+        return {place for place, since in self._refused.items() if now - since < RETRY_SECONDS}
 
     def _slot_budget(self) -> int:
         """How many slots may move now."""

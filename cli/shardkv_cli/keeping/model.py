@@ -55,7 +55,8 @@ class Member:
 class ClusterModel:
     """A whole cluster. ``doubts`` are reasons not to change it now. ``costs`` is None unless requested.
 
-    ``strangers`` are nodes that should belong to it and do not.
+    ``strangers`` are nodes that should belong to it and do not. ``returning`` has the ids of the members that are gone
+    because they were reset, and that should be brought back.
     """
 
     members: tuple[Member, ...]
@@ -63,6 +64,7 @@ class ClusterModel:
     strangers: tuple[Address, ...] = ()
     costs: Mapping[int, Cost] | None = field(default=None, hash=False)
     wanted_replicas: int = 0  #: what the cluster has stored, or 0
+    returning: frozenset[str] = frozenset()
 
     @property
     def owners(self) -> list[Member]:
@@ -136,6 +138,26 @@ class Join(_Change):
         newcomer = Member(f"joined:{self.node}", self.node)
         left = tuple(place for place in model.strangers if place != self.node)
         return replace(model, members=(*model.members, newcomer), strangers=left)
+
+
+@dataclass(frozen=True, slots=True)
+class Rejoin(_Change):
+    """A node that was reset returns under its ID, as a replica of a primary or else without a role."""
+
+    word: ClassVar = "rejoin"
+    node: Member
+    primary: Member | None
+    why: str
+
+    def __str__(self) -> str:
+        return f"{self.node.address} returns{f' as a replica of {self.primary.address}' if self.primary else ''}"
+
+    def back(self, friend: Address) -> str:
+        return admin_command("remove-node", friend, self.node.address)
+
+    def after(self, model: ClusterModel) -> ClusterModel:
+        returned = replace(self.node, primary=self.primary.id if self.primary else None, gone=False)
+        return replace(model.but(returned), returning=model.returning - {self.node.id})
 
 
 @dataclass(frozen=True, slots=True)
@@ -269,4 +291,4 @@ class SetVoters(_Change):
         return model.but(*(replace(member, votes=member.id in ids) for member in model.members))
 
 
-Step: TypeAlias = Join | Attach | Release | Forget | HandOver | MoveSlots | SetVoters
+Step: TypeAlias = Join | Rejoin | Attach | Release | Forget | HandOver | MoveSlots | SetVoters

@@ -2,7 +2,8 @@
 
 The rules, in their order; the first that finds something to do decides:
 
-1. While the cluster is not known to be stable, nothing is done.
+1. A node that was reset is brought back, because the cluster may need its vote. Nothing else is done while the cluster
+   is not known to be stable.
 2. A shard with too few replicas gets a spare, preferably on a host and in a zone that the shard does not use yet.
 3. A node that is gone for good is forgotten, once all shards have their replicas without it.
 4. No host has two primaries more than another, as long as a replica or a spare can change that.
@@ -27,7 +28,7 @@ from typing import TypeAlias
 from ..cluster.migration.atomic import GROUP
 from ..cluster.placement import overlap, uneven_primaries
 from .balancing import Shift, first_share, shift
-from .model import Attach, ClusterModel, Forget, HandOver, Join, Member, MoveSlots, Release, Step
+from .model import Attach, ClusterModel, Forget, HandOver, Join, Member, MoveSlots, Rejoin, Release, Step
 
 #: The most steps in a displayed plan.
 LONGEST_PLAN = 1000
@@ -56,6 +57,8 @@ Rule: TypeAlias = Callable[[ClusterModel, Goal], Step | Idle | None]
 
 def next_step(model: ClusterModel, wants: Goal, rules: Sequence[Rule] = ()) -> Step | Idle:
     """The next step to take, by the keeper's rules unless others are given."""
+    if model.returning:
+        return _bring_back(model, wants)
     if model.doubts:
         return Idle(model.doubts[0])
     for member in model.members:
@@ -84,6 +87,15 @@ def plan(model: ClusterModel, wants: Goal, rules: Sequence[Rule] = ()) -> tuple[
 
 def _shard(model: ClusterModel, owner: Member) -> list[Member]:
     return [owner, *model.replicas_of(owner)]
+
+
+def _bring_back(model: ClusterModel, wants: Goal) -> Step:
+    node = next(member for member in model.members if member.id == min(model.returning))
+    short = [owner for owner in model.owners if not owner.gone and len(model.replicas_of(owner)) < wants.replicas]
+    primary = min(
+        short, key=lambda owner: (len(model.replicas_of(owner)), overlap(node, _shard(model, owner))), default=None
+    )
+    return Rejoin(node, primary, "it got CLUSTER RESET, and the other nodes still list it")
 
 
 def _repair(model: ClusterModel, wants: Goal) -> Step | None:
