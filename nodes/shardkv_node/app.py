@@ -309,11 +309,15 @@ class Node:
             raise StartFault("Configured to not listen anywhere, exiting.")
         if config.cluster_enabled:
             from .cluster.cluster import ClusterNode  # a standalone node starts sooner without it
+            from .cluster.reset import NodeReset
 
             self.cluster = self.world.cluster = ClusterNode(
                 self.engine, self.reactor, config, log, Path(config.cluster_config_file), self.world.tls, self._shared
             )
             self.cluster.open()
+            shared, retention = self.cluster.shared, self.replication.retention
+            assert retention is not None
+            self.cluster.reset = NodeReset(self.engine, shared, self.snapshots, self.append_only, retention)
             self.replication.client.may_dial = self.cluster.may_sync
             self.cluster.redial = self.replication.client.redial
         self._open_endpoint()

@@ -3,7 +3,7 @@
 Nodes are killed before and after each write, fsync and rename, with and without a simulated power cut. System calls
 fail with a selection of the errors that a full disk or an exhausted system can cause. The further tests describe
 themselves: see ``histories``, ``storm``, ``restarts``, ``sharded_life``, ``boundaries``, ``operator``,
-``test_imports`` and ``test_damaged_backups``.
+``rejoining``, ``test_imports`` and ``test_damaged_backups``.
 """
 
 import sys

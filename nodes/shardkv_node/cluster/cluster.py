@@ -74,6 +74,7 @@ from .progress import measure_progress
 from .proxy.forwarder import RequestForwarder
 from .proxy.transaction_links import TransactionLinks
 from .publish_batches import PublishBatches
+from .reset import NodeReset
 from .routes import apply_routes
 from .settings import settings_of
 from .slow_requests import SlowRequests
@@ -112,6 +113,7 @@ class ClusterNode:
         self.bus: Bus
         self.driver: ClusterDriver
         self.hidden: HiddenSlots
+        self.reset: NodeReset
         self._file = NodesFile(self._path, log, self._on_persisted, reactor, self._note_file_error)
         self._awaiting: list[Callable[[], None]] = []
         self._taking: list[tuple[int, Callable[[], None]]] = []  #: see ``when_taken``
@@ -564,9 +566,11 @@ class ClusterNode:
         if type(order) is SendPublish:
             self._published.add(order)
             return CONGESTED if self._is_congested(sharded=order.sharded) else OK
+        return self.reset.perform(order, self._reset_view) if type(order) is ResetNode else self._give_order(order)
+
+    def _give_order(self, order: AdminCommand) -> Reply:
         if self._rests and self._engine.replication.history.offset != self._reported_offset:
             self.driver.submit(self._progress())
-        was_replica = self.machine.view.me.is_replica
         bus_effects = self.driver.bus_effects
         self._ordering = True
         try:
@@ -579,22 +583,12 @@ class ClusterNode:
             self._reactor.yield_soon()
         if self.driver.bus_effects != bus_effects:
             self._reactor.yield_soon()  # let the bus send its messages
-        if isinstance(order, ResetNode) and not isinstance(reply, ReplyError):
-            self._finish_reset(was_replica=was_replica)
         return reply
 
-    def _finish_reset(self, *, was_replica: bool) -> None:
-        engine = self._engine
-        if was_replica:
-            self._file.settle()  # it stops replicating now
-        engine.replication.flush()
-        engine.replication.mark_diverged()
-        engine.replication.downstream.listen()
-        if was_replica:
-            engine.keys.empty()  # its keys were another node's
-        engine.sharding.revisions.clear()  # they mean nothing in another cluster
-        engine.sharding.ledger.replace()
-        self.shared.forget()
+    def _reset_view(self, order: ResetNode) -> Reply:
+        reply = self._give_order(order)
+        self._file.settle()  # A replica stops replicating now.
+        return reply
 
     @property
     def view(self) -> ClusterView:

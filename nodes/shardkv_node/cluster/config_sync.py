@@ -21,7 +21,7 @@ from shardkv.cluster.topology.nodes import FAILING, UNKNOWN_YET
 from shardkv.config.quoting import to_text
 from shardkv.resp.request_bytes import pack_request
 
-from ..disk.shared_config_file import write_shared
+from ..disk.shared_config_file import shard_mark, write_shared
 from ..process.tasks import start_task
 from .peer_replies import read_reply
 
@@ -81,10 +81,10 @@ class ConfigSync:
             self._stored()
         return True
 
-    def _write(self) -> bool:
+    def _write(self, owner: str = "") -> bool:
         myself = self.machine.view.myself
         try:
-            write_shared(self._path, self.config.entries, myself)
+            write_shared(self._path, self.config.entries, owner or myself)
         except OSError as error:
             self._report(myself, f"{self._path} cannot be written: {error.strerror}")
             return False
@@ -103,6 +103,11 @@ class ConfigSync:
         else:
             self._drop_deletions(dict(self.config.entries), {})
         return bool(nodes)
+
+    def tie_to_shard(self) -> None:
+        """Let the file count only until nodes.conf says that this node was reset, which gives it a new shard."""
+        if self.config.entries:
+            self._write(shard_mark(self.machine.view.me.shard_id))
 
     def forget(self) -> None:
         """This node has left its cluster."""

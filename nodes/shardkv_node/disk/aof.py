@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import errno
 import gc
-from collections.abc import Callable
+import os
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -143,27 +145,25 @@ class AppendOnly:
     def start(self) -> None:
         """Append to the AOF from now on. Raises LoadFault."""
         try:
-            self._start()
+            self._start("on server start")
         except OSError as error:
             raise self._cannot_open(error) from error
 
     def _cannot_open(self, error: OSError) -> LoadFault:
         return LoadFault(f"The AOF in {self.folder.folder} cannot be opened: {error.strerror or error}")
 
-    def _start(self) -> None:
+    def _start(self, occasion: str) -> None:
         folder = self.folder
         manifest = folder.manifest
         if not manifest.parts or self._preloaded is not None:
             manifest = manifest.rewritten(preamble=self._config.aof_use_rdb_preamble, appending=False)
             assert manifest.base is not None
-            self._log("notice", f"Creating AOF base file {manifest.base.name} on server start")
+            self._log("notice", f"Creating AOF base file {manifest.base.name} {occasion}")
             self.writer.follow_base(self._rewriter.write_base(folder.path(manifest.base), self._rewriter.new_base()))
         fresh = manifest.current is None
         manifest = manifest.with_increment() if fresh else manifest
         assert manifest.current is not None
-        self._log(
-            "notice", f"{'Creating' if fresh else 'Opening'} AOF incr file {manifest.current.name} on server start"
-        )
+        self._log("notice", f"{'Creating' if fresh else 'Opening'} AOF incr file {manifest.current.name} {occasion}")
         self.writer.open(folder.path(manifest.current))
         if manifest != folder.manifest:
             folder.store(manifest)
@@ -284,15 +284,63 @@ class AppendOnly:
         if not self.state.enabled or self.state.awaiting_base:
             return []
         self.writer.commit()
-        manifest = self.folder.manifest
-        return [*map(self.folder.path, manifest.parts), self.folder.path(manifest.file_name)]
+        return self.folder.files
 
     def restart_after_sync(self) -> None:
         """Restart the AOF as soon as a child can be forked: a full sync has replaced all data."""
-        self.backup.fail("a full sync replaced the data")
+        self._restart("a full sync replaced the data")
+
+    def _restart(self, reason: str) -> None:
+        self.backup.fail(reason)
         if self.state.enabled:
             self._switch_off(wait=False)
             self.state.enabled = self.state.awaiting_base = self.state.scheduled = True
+
+    # ---- CLUSTER RESET
+
+    @contextmanager
+    def stored_files(self) -> Iterator[list[Path]]:
+        """Lock the folder, and give the files that a start with ``appendonly yes`` would load. They may be left from a
+        time when the AOF was on. Raises OSError."""
+        self._rewriter.abort()
+        state = self.state
+        try:
+            if state.awaiting_base:
+                self._rewriter.open_configured_folder()
+            elif state.enabled:
+                self.writer.commit(force=True)
+            elif os.path.isdir(Path(self._config.dir, self._config.appenddirname)):
+                self._open_unused_folder()
+            yield self.folder.files if self.folder.is_locked else []
+        finally:
+            if not state.enabled:
+                self.folder.unlock()
+
+    def _open_unused_folder(self) -> None:
+        try:
+            self._rewriter.open_configured_folder()
+        except OSError as error:  # Another node is writing this AOF, or no node could load it.
+            self.folder.unlock()
+            self._log("warning", f"The unused AOF in {self.folder.folder} is left as it is: {error.strerror}")
+
+    def delete_files(self) -> None:
+        """Delete the files of ``stored_files``, inside its block. Unless ``begin_anew`` follows, a rewrite replaces
+        them. On OSError nothing is changed."""
+        folder = self.folder
+        if folder.is_locked and folder.empty() and not self.state.enabled:
+            folder.delete(folder.path(folder.manifest.file_name))
+        self._restart("the node was reset")
+
+    def begin_anew(self) -> None:
+        """Give a node without keys a new AOF at once, so that its next write is in it."""
+        if not self.state.enabled:
+            return
+        try:
+            self._start("after a reset")
+        except OSError as error:
+            self._log("warning", f"{self._cannot_open(error)}. A rewrite will try again.")
+        else:
+            self.state.awaiting_base = self.state.scheduled = False
 
     # ---- in the background
 

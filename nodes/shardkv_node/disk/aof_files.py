@@ -114,6 +114,19 @@ class AofFolder:
         """Bytes of all files that would be loaded."""
         return sum(map(self.size, self.manifest.parts))
 
+    @property
+    def files(self) -> list[Path]:
+        """The files that would be loaded, and their manifest."""
+        parts = self.manifest.parts
+        return [*map(self.path, parts), self.path(self.manifest.file_name)] if parts else []
+
+    def empty(self) -> bool:
+        """Write a manifest that loads nothing, and delete all other files. Returns whether they are gone. On OSError
+        nothing is changed."""
+        if self.manifest.parts:
+            self.store(self.manifest.emptied())
+        return all(self.delete(self.path(part)) for part in self.manifest.history)
+
     def store(self, manifest: Manifest) -> None:
         """Write this manifest, whose files must be on disk. On OSError the old one remains."""
         self._disk.make_folder(self.folder)

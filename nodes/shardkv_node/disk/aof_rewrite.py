@@ -130,7 +130,7 @@ class AofRewriter:
         preamble = self._config.aof_use_rdb_preamble
         try:
             if self._state.awaiting_base:
-                self._open_configured_folder()
+                self.open_configured_folder()
             self.folder.lock()
             if self._state.enabled:
                 self._begin_increment()
@@ -177,7 +177,7 @@ class AofRewriter:
         self._writer.open(path)
         self._log("notice", f"Creating AOF incr file {path.name} on background rewrite")
 
-    def _open_configured_folder(self) -> None:
+    def open_configured_folder(self) -> None:
         """Lock the currently configured directory and read its manifest. Raises OSError."""
         self.folder.unlock()
         self.folder = self._make_folder()

@@ -1,7 +1,8 @@
-"""Keeps a cluster node's AOF or snapshot aside before a full sync replaces data of which its source may lack some.
+"""Keeps a cluster node's AOF or snapshot aside before a full sync replaces data of which its source may lack some, and
+before CLUSTER RESET deletes them.
 
-Each such sync gets a folder in ``replaced-data``, which is named by the time in UTC. Its files are hard links, so they
-take space only once the node has written new ones. They are a last resort, and no error with them stops a sync.
+Each such event gets a folder in ``replaced-data``, which is named by the time in UTC. Its files are hard links, so they
+take space only once the node has written new ones. They are a last resort, and no error with them stops either.
 
 A node that has moved to another shard keeps its files too, in case that was a mistake. If its former shard does not
 need them, their folder gets a file named ``surplus`` with that shard's ID, and nothing warns of them while the shard is
@@ -17,7 +18,7 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal
 
 from shardkv.config import Config
 
@@ -26,7 +27,6 @@ from .durable_files import delete, sync_folder
 
 FOLDER: Final = "replaced-data"
 _SURPLUS: Final = "surplus"
-_MAY_BE_LOST: Final = "The primary may lack some of the data that this full sync replaces."
 _NAME_FORMAT: Final = "%Y%m%dT%H%M%S.%f%z"
 #: Room for the writes until the next look at the disk, but at most a tenth of the disk.
 _SPARE_BYTES: Final = 256 << 20
@@ -56,14 +56,23 @@ class ReplacedData:
     def _home(self) -> Path:
         return Path(self._config.dir, FOLDER).absolute()
 
-    def keep(self, files: Sequence[Path], now: float, unsaved_changes: int = 0, *, surplus_of: str = "") -> None:
+    def keep(
+        self,
+        files: Sequence[Path],
+        now: float,
+        unsaved_changes: int = 0,
+        *,
+        surplus_of: str = "",
+        action: Literal["full sync", "reset"] = "full sync",
+    ) -> None:
         """Link these files into a new folder. They lack the node's latest ``unsaved_changes``. ``surplus_of``: the
         shard to which they belong, if that does not need them."""
         if not (seconds := self._config.cluster_replaced_data_ttl):
             return
+        may_be_lost = f"The primary may lack some of the data that this {action} replaces."
         if not files:
             if not surplus_of:
-                self._log("warning", f"{_MAY_BE_LOST} This node has no AOF or snapshot, so they cannot be kept.")
+                self._log("warning", f"{may_be_lost} This node has no AOF or snapshot, so they cannot be kept.")
             return
         folder = self._home / datetime.fromtimestamp(now, UTC).strftime(_NAME_FORMAT.replace("%z", "Z"))
         try:
@@ -73,7 +82,7 @@ class ReplacedData:
             if surplus_of:
                 (folder / _SURPLUS).write_text(f"{surplus_of}\n")
         except OSError as error:
-            self._log("warning", f"The data that this full sync replaces cannot be kept in {folder}: {error.strerror}")
+            self._log("warning", f"The data that this {action} replaces cannot be kept in {folder}: {error.strerror}")
             if not isinstance(error, FileExistsError):
                 shutil.rmtree(folder, ignore_errors=True)
             return
@@ -84,7 +93,7 @@ class ReplacedData:
             self._log("notice", f"The files of this node's former shard are kept in {folder} for {seconds} seconds.")
             return
         kept = f"The last snapshot, which lacks {unsaved_changes} later changes, is" if unsaved_changes else "They are"
-        self._log("warning", f"{_MAY_BE_LOST} {kept} kept in {folder} for {seconds} seconds.")
+        self._log("warning", f"{may_be_lost} {kept} kept in {folder} for {seconds} seconds.")
 
     def drop_due(self, now: float, *, is_disk_full: bool) -> None:
         """Delete the folders whose time is over, and one more if a write needs its room. That is the newest, because a

@@ -1,7 +1,8 @@
 """The file beside nodes.conf in which a node keeps the cluster's options and users.
 
 It names the node that has written it, and counts only beside a nodes.conf that lists that node. So it may be copied
-within a cluster, but a host that is reused brings nothing into another one.
+within a cluster, but a host that is reused brings nothing into another one. During CLUSTER RESET it names the
+node's shard instead, because the node may keep its ID.
 """
 
 from __future__ import annotations
@@ -28,6 +29,11 @@ class SharedConfigFault(Exception):
 def shared_path(nodes_conf: Path) -> Path:
     """Where it is."""
     return nodes_conf.with_name(f"{nodes_conf.name}.shared")
+
+
+def shard_mark(shard: str) -> str:
+    """In place of a node's id: the file counts only beside a nodes.conf that lists a node of this shard."""
+    return f"shard-id={shard}"
 
 
 def read_shared(nodes_conf: Path, log: Callable[[str, str], None] = lambda level, text: None) -> Entries:

@@ -33,7 +33,7 @@ from .. import platforms
 from ..process import clock, process
 from ..process.logs import exit_process
 from ..process.periodic import HAS_WORK, UNTIL_WOKEN, Rest, repeat
-from .durable_files import delete_leftovers, discard
+from .durable_files import delete, delete_leftovers, discard, sync_folder
 from .loading import (
     STEP_BYTES,
     LoadFault,
@@ -189,15 +189,31 @@ class Snapshots:
 
     def emptied(self) -> bool:
         """See ``shardkv.state.world.World``."""
+        self._end_saving()
+        return bool(self._config.save) and self.save_if_possible()
+
+    def _end_saving(self) -> None:
         if self._children.running is not None and self._children.running.kind == "rdb":
             self._children.end()
-        if not self._config.save:
-            return False
+
+    def save_if_possible(self) -> bool:
+        """Save synchronously, and return whether that has worked. The log has the reason if not."""
         try:
             self.save()
         except OSError:
-            return False  # already logged
+            return False
         return True
+
+    def stored_files(self) -> list[Path]:
+        """The snapshot on disk, if there is one."""
+        return [self.path] * os.path.isfile(self.path)
+
+    def delete_file(self) -> None:
+        """Delete the snapshot durably, and end a save that would bring it back. Raises OSError."""
+        self._end_saving()
+        for path in self.stored_files():
+            delete(path)
+            sync_folder(path.parent)
 
     async def run(self) -> None:
         """Save when a save point or BGSAVE SCHEDULE asks for it, until cancelled."""

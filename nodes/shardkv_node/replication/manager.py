@@ -53,9 +53,9 @@ class ReplicationManager:
         self.client = ReplicaClient(engine, reactor, log, tls, append_only.writer.commit)
         self.sender = SnapshotSender(engine, reactor, snapshots, children, log)
         self.client.loaded.append(append_only.restart_after_sync)
-        self._retention = Retention(engine, append_only, log) if engine.config.cluster_enabled else None
-        if self._retention is not None:
-            self.client.before_replacing = self._retention.before_full_sync
+        self.retention = Retention(engine, append_only, log) if engine.config.cluster_enabled else None
+        if self.retention is not None:
+            self.client.before_replacing = self.retention.before_full_sync
         self._fsyncs = DemandedFsyncs(engine, reactor, append_only.writer, self._after_round)
         self._could_not_log = False
         self.role_changed: Callable[[], None] = lambda: None
@@ -87,8 +87,8 @@ class ReplicationManager:
         """Until cancelled."""
         async with trio.open_nursery() as nursery:
             start_task(nursery, "Following the primary", self.client.run, vital=True)
-            if self._retention is not None:
-                start_task(nursery, "Deleting replaced data", self._retention.run)
+            if self.retention is not None:
+                start_task(nursery, "Deleting replaced data", self.retention.run)
             await repeat(TICK_SECONDS, self._tick, self._rest)
 
     def _rest(self) -> Rest:

@@ -1,4 +1,7 @@
-"""Decides which of a cluster node's files are kept before a full sync, and for how long (``disk/replaced_data.py``)."""
+"""Decides which of a cluster node's files are kept before a full sync or a reset, and for how long.
+
+``disk/replaced_data.py`` keeps them.
+"""
 
 from __future__ import annotations
 
@@ -57,6 +60,20 @@ class Retention:
         cluster, state = engine.sharding.cluster, engine.sharding.slot_state
         shard = state.shard if cluster is not None and state is not None and cluster.machine.is_surplus(state) else ""
         self._replaced.keep(files, clock.unix_ms() / 1000, unsaved, surplus_of=shard)
+        self._has_kept.set()
+
+    def before_reset(self, snapshots: list[Path], aof: list[Path]) -> None:
+        """CLUSTER RESET is about to delete these files. Even those of a node without keys may have some, for example a
+        snapshot that it has never loaded."""
+        engine, cluster = self._engine, self._engine.sharding.cluster
+        assert cluster is not None
+        view, is_aof_current = cluster.machine.view, bool(self._append_only.current_files())
+        has_keys = any(database.size for database in engine.keys.databases.opened)
+        files = snapshots if is_aof_current and not has_keys else snapshots + aof
+        unsaved = 0 if is_aof_current else engine.keys.databases.changes - engine.readiness.snapshots.saved_changes
+        is_surplus = not has_keys or (engine.replication.linked and not view.my_shard_primary.failing)
+        shard = view.me.shard_id if is_surplus else ""
+        self._replaced.keep(files, clock.unix_ms() / 1000, unsaved, surplus_of=shard, action="reset")
         self._has_kept.set()
 
     def _is_contained_in(self, remarks: Mapping[bytes, bytes]) -> bool:

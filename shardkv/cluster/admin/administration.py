@@ -121,10 +121,15 @@ def _replicate(core: Core, order: Replicate) -> Reply:
     return OK
 
 
+def check_reset(view: ClusterView, order: ResetNode) -> None:
+    """Raises ``ReplyError`` if CLUSTER RESET is refused. A node asks this before it empties its files."""
+    if view.me.is_primary and not order.empty:
+        raise ReplyError("ERR CLUSTER RESET can't be called with master nodes containing keys")
+
+
 def _reset(core: Core, order: ResetNode) -> Reply:
     before, me = core.view, core.view.me
-    if me.is_primary and not order.empty:
-        raise ReplyError("ERR CLUSTER RESET can't be called with master nodes containing keys")
+    check_reset(before, order)
     if me.is_replica:
         core.follow(None)
     # Its data will diverge from its former shard's, so it needs a new shard id.

@@ -358,8 +358,8 @@ class Cluster(Table, title="cluster"):
     cluster_replaced_data_ttl = Option(
         Integer(0),
         86400,
-        "For how many seconds a node keeps its AOF or snapshot in replaced-data, after a full sync has replaced data "
-        "of which its primary may lack some. 0: it keeps none.",
+        "For how many seconds a node keeps its AOF or snapshot in replaced-data, after CLUSTER RESET, or after a "
+        "full sync has replaced data of which its primary may lack some. 0: it keeps none.",
     )
     cluster_replicas = Option(
         Integer(0),

@@ -99,6 +99,10 @@ class Manifest:
         based = self.with_base(preamble=preamble)
         return replace(based, increments=kept, history=based._outdated(outdated))
 
+    def emptied(self) -> Manifest:
+        """With all files as history, so that none is loaded and no name is used again."""
+        return replace(self, base=None, increments=(), history=self._outdated(self.parts))
+
     def without_history(self) -> Manifest:
         """With the history entries removed."""
         return replace(self, history=())
