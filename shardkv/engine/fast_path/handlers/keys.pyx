@@ -7,12 +7,15 @@ from libc.limits cimport LLONG_MAX
 from libc.string cimport memchr
 
 from ....keyspace.database import Database
+from ....keyspace.slot_tables import NO_SLOTS
 from ....keyspace.table.compact cimport (
     AS_OBJECT, CELL_EXPIRES, Bucket, Entry, KeyTable, entry_of, expiry_of, key_of, key_size_of, prefetch_bucket,
 )
 from ....persist.rdb.payload import SHORT_STRING, dump_short_string
 from ....values import packs
-from ....values.fields cimport DictField, dict_field, field_dict_size
+from ....values.fields cimport (
+    BytearrayField, DictField, bytearray_field, dict_field, field_bytearray, field_dict_size,
+)
 from ....values.stored import type_name
 from ...cluster.migration.restore_asking import ordinary_value
 from ..core cimport FastPath
@@ -23,6 +26,8 @@ from ..requests cimport Request, Word, clear_requests, is_word, new_request, par
 
 cdef Py_ssize_t FOOTER = 10  #: The bytes of the version and the checksum in a DUMP payload.
 cdef long long LATEST_EXPIRY = LLONG_MAX // 4
+cdef BytearrayField OCCUPIED = bytearray_field(Database, b"_occupied", b"bytearray")
+cdef bytearray UNALLOCATED = NO_SLOTS
 cdef DictField HIDDEN = dict_field(Database, b"hidden", b"dict[int, None]")
 cdef dict TYPES = {
     packs.LIST: b"+list\r\n",
@@ -233,7 +238,9 @@ cdef bint has_no_expired_key(FastPath fast_path, Bucket *bucket) noexcept:
 
 cdef int scan(FastPath fast_path, Request *request) except -1:
     """Handle SCAN of whole slots, without filters."""
-    cdef bytearray flags = (<object>fast_path.db).occupied
+    cdef bytearray flags = field_bytearray(fast_path.db, OCCUPIED)
+    if flags is UNALLOCATED:
+        flags = (<object>fast_path.db).occupied
     cdef char *occupied = flags
     cdef Bucket *buckets[SCAN_SLOTS_MOST]
     cdef int i, passed = 0
