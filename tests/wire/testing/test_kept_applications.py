@@ -216,3 +216,4 @@ def test_a_cluster_is_emptied_with_its_replicas(next_test, options):
     cluster.failover("a")
     next_test(shardkv.Cluster, **options)
     assert not {node.pid for node in cluster.nodes} & set(pids)
+    client.close()
