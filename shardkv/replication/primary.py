@@ -22,6 +22,8 @@ from ..extensions import SharedField
 
 #: Milliseconds between keepalives to a replica that waits for its snapshot.
 WAITING_PING: Final = 1000
+#: The fsynced offset of a replica that has reported none.
+NO_AOF: Final = -1
 #: The first major Valkey version with hash field expiry. Redis replicas do not report a version.
 _VALKEY_TIMES: Final = 9
 
@@ -55,7 +57,7 @@ class Replica:
     without_functions: bool = False
     phase: SharedField[Phase | None] = None  #: None: not attached
     acked: SharedField[int] = 0
-    aof_acked: SharedField[int] = 0
+    aof_acked: SharedField[int] = NO_AOF
     #: node id and copy id, with quorum durability (``cluster.quorum.in_sync``)
     copy: SharedField[tuple[str, str] | None] = None
     heard: SharedField[int] = 0  #: when it last acknowledged
@@ -278,6 +280,11 @@ class Primary:
     def fsynced(self, offset: int) -> int:
         """How many have fsynced their AOF up to ``offset``."""
         return sum(r.phase is Phase.ONLINE and r.aof_acked >= offset for r in self.replicas.values())
+
+    @property
+    def replicas_with_aof(self) -> int:
+        """How many could confirm an fsync."""
+        return self.fsynced(0)
 
     # ---- time
 

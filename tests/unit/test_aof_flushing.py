@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from shardkv.persist.aof.flushing import ALWAYS, EVERYSEC, INTERVAL, PATIENCE, Flushing, Sync
+from shardkv.persist.aof.flushing import ALWAYS, EVERYSEC, INTERVAL, PATIENCE, SLOW_SYNC, Flushing, Sync
 from shardkv.persist.aof.state import FAILURES_MAX, AofState
 
 
@@ -52,11 +52,28 @@ def test_no_fsync_runs_while_fsyncs_are_paused(policy: str) -> None:
     assert flushing.sync(policy, 10.0, paused=True) is Sync.NO
 
 
+def test_a_write_waits_only_for_a_slow_fsync_or_for_the_one_after_it() -> None:
+    flushing = Flushing()
+    for now, seconds, may_write in ((10, 0.01, True), (11, 0.9, True), (12, 0.01, False), (13, 0.01, True)):
+        flushing.began(now)
+        assert flushing.may_write(EVERYSEC, now + 0.005) == may_write
+        assert seconds < SLOW_SYNC or not flushing.may_write(EVERYSEC, now + SLOW_SYNC)
+        flushing.returned(seconds)
+        flushing.ended(ok=True)
+
+
+def test_the_write_of_a_slow_request_does_not_wait_for_an_fsync_that_has_returned_meanwhile() -> None:
+    flushing = Flushing()
+    flushing.began(10.0)
+    flushing.returned(0.01)
+    assert flushing.may_write(EVERYSEC, 15.0)
+
+
 def test_a_write_waits_for_the_thread_for_two_seconds_and_no_longer() -> None:
     flushing = Flushing()
-    assert flushing.may_write(EVERYSEC, 10.0)
+    assert flushing.may_write(EVERYSEC, 9.0)
     flushing.size += 5
-    flushing.began(10.0)
+    flushing.began(9.0)
     assert not flushing.may_write(EVERYSEC, 10.1)
     assert not flushing.may_write(EVERYSEC, 10.1 + PATIENCE - 0.01)
     assert flushing.delayed == 0
@@ -70,14 +87,14 @@ def test_a_write_waits_for_the_thread_for_two_seconds_and_no_longer() -> None:
 @pytest.mark.parametrize("policy", [ALWAYS, "no"])
 def test_the_other_policies_never_wait(policy: str) -> None:
     flushing = Flushing()
-    flushing.began(10.0)
+    flushing.began(9.0)
     assert flushing.may_write(policy, 10.1)
 
 
 def test_another_file_begins_on_disk() -> None:
     flushing = Flushing()
     flushing.size += 5
-    flushing.began(10.0)
+    flushing.began(9.0)
     flushing.open(70)
     assert flushing.may_write(EVERYSEC, 10.1)
     flushing.ended(ok=True)

@@ -5,8 +5,16 @@ from __future__ import annotations
 from pathlib import Path
 
 from shardkv_node.disk.durable_files import Disk
+from shardkv_node.process.clock import stopwatch
 
 from tests.unit.test_aof_crashes import Logged
+
+
+def test_a_reply_follows_its_write_during_an_fsync_that_is_not_slow(tmp_path: Path) -> None:
+    logged = Logged(tmp_path, Disk(), policy="everysec")
+    logged.log.writer.flushing.began(stopwatch() + 3600)  # It stays young, however long this test takes.
+    logged.do("SET", "b", 2)
+    assert written(tmp_path).endswith(b"b\r\n$1\r\n2\r\n")
 
 
 def test_a_pending_fsync_is_counted_in_info(tmp_path: Path) -> None:

@@ -53,8 +53,8 @@ from shardkv.resp.parser import RequestParser
 from shardkv.values.fields cimport (
     BoolField, BytesField, DequeField, FloatField, IntField, ListField, ObjectField, OptionalIntField,
     OptionalListField, TupleField, bool_field, borrow_bytes, borrow_deque, borrow_optional_list, bytes_field,
-    deque_field, field_add, field_bool, field_bytes, field_bytes_size, field_deque, field_deque_size, field_get,
-    field_int, field_list, field_list_size, field_optional_int, field_set, field_set_bytes, field_set_float,
+    deque_field, field_add, field_bool, field_bytes, field_bytes_size, field_deque, field_deque_size, field_float,
+    field_get, field_int, field_list, field_list_size, field_optional_int, field_set, field_set_bytes, field_set_float,
     field_set_int, field_tuple, float_field, int_field, list_field, object_field, optional_int_field,
     optional_list_field, tuple_field,
 )

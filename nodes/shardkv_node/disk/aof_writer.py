@@ -370,7 +370,13 @@ class AofWriter:
             own = os.dup(descriptor)  # the file may be closed meanwhile and its descriptor reused
         except OSError:
             return self._try_sync(descriptor)  # out of descriptors: fsync synchronously
-        return await _in_thread(self._sync_and_close, own)
+        return await _in_thread(self._sync_timed, own)
+
+    def _sync_timed(self, descriptor: int) -> str:
+        began = clock.stopwatch()
+        fault = self._sync_and_close(descriptor)
+        self.flushing.returned(clock.stopwatch() - began)
+        return fault
 
     def _try_sync(self, descriptor: int) -> str:
         try:

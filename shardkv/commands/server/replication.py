@@ -14,7 +14,7 @@ from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...persist.aof import synced
 from ...replication import comparison
-from ...replication.primary import Phase, Replica
+from ...replication.primary import NO_AOF, Phase, Replica
 from ...replication.replica import FOLLOWS, READS, READS_8_12, READS_EXTENDED, TAIL_ONLY
 from ...resp.numbers import INT64_MAX, parse_int, parse_int_or
 from ...resp.replies import NO_REPLY, OK, Reply, Simple
@@ -205,7 +205,7 @@ def _acknowledged(ctx: Context, words: list[bytes], at: int) -> Any:
     if ctx.session.is_replica:
         try:
             offset = parse_int(words[at + 1])
-            fsynced = parse_int(words[at + 3]) if len(words) > at + 3 and words[at + 2].lower() == b"fack" else 0
+            fsynced = parse_int(words[at + 3]) if len(words) > at + 3 and words[at + 2].lower() == b"fack" else NO_AOF
         except ReplyError:
             return NO_REPLY
         if len(words) > at + 3 and words[at + 2].lower() == b"copy":
@@ -377,10 +377,7 @@ def waitaof(ctx: Context, local: int, count: int, timeout: bytes) -> Any:
         return [here, there]
     deadline = ctx.now + milliseconds if milliseconds else None
     reply = ctx.block((), deadline, lambda ctx: None, [here, there])
-    if here < local:
-        replication.propagation.synced.demand()
-    if there < count:
-        replication.propagation.synced.on_demand_of_replicas()
+    replication.acks.hasten_fsyncs(ctx.session, count, local)
     replication.acks.wait(ctx.session, count, local)
     return reply
 

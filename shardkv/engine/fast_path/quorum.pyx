@@ -337,7 +337,7 @@ cdef class FastPathQuorum:
         cdef PyObject *replica = field_get(<PyObject *>session, REPLICA)
         cdef const char *at = data
         cdef const char *end = at + len(data)
-        cdef long long offset = 0, fsynced = 0, number = 0, count = 0
+        cdef long long offset = 0, fsynced = -1, number = 0, count = 0
         cdef bint has_fack
         if replica == Py_None or not field_bool(<PyObject *>self.acks, HOLDS) or self.waits or self.failover.waiting:
             return False

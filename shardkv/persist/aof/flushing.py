@@ -1,14 +1,18 @@
 """Decides when the AOF is written and fsynced (``appendfsync``).
 
 The buffer is written once per round, before that round's replies are sent. With ``always`` it is also fsynced first.
-With ``everysec`` a thread fsyncs once a second, and for WAITAOF. A write could block during that fsync, so it is
-postponed, for at most two seconds. Times are monotonic seconds; positions are byte offsets in the current file.
+With ``everysec`` a thread fsyncs once a second, and for WAITAOF. A write can block until that fsync has ended. On a
+healthy disk that is soon, so the node writes all the same. On a slow disk it postpones the write for at most two
+seconds, and its replies then precede their writes.
+
+Times are monotonic seconds; positions are byte offsets in the current file.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum, auto
+from math import inf
 from typing import Final
 
 from ...extensions import SharedField
@@ -17,6 +21,8 @@ ALWAYS: Final = "always"
 EVERYSEC: Final = "everysec"
 NEVER: Final = "no"
 
+#: The disk counts as slow while the running fsync, or else the one before it, has taken this many seconds.
+SLOW_SYNC: Final = 0.25
 #: Under everysec a write waits no longer than this for the thread.
 PATIENCE: Final = 2.0
 #: Seconds between fsyncs under everysec.
@@ -40,17 +46,19 @@ class Flushing:
 
     size: SharedField[int] = 0  #: written
     synced: int = 0  #: on disk
-    syncing: SharedField[bool] = False  #: a background fsync is running
+    syncing: bool = False  #: a background fsync is running
+    slow_from: SharedField[float] = inf  #: from this time on, that fsync holds writes up
     delayed: int = 0  #: writes that could not wait any longer
     _aim: int = 0  #: the size that the background fsync covers
     _last: float = 0.0  #: when it started
+    _was_slow: bool = False  #: whether the last one that has returned was slow
     _postponed: float | None = None  #: since when a write has been postponed
     _complained: float | None = None
     _retry: float = 0.0
 
     def may_write(self, policy: str, now: float) -> bool:
         """Whether to write now. False: not yet, try again soon."""
-        if policy != EVERYSEC or not self.syncing:
+        if policy != EVERYSEC or now < self.slow_from:
             self._postponed = None
             return True
         if self._postponed is None:
@@ -79,12 +87,19 @@ class Flushing:
     def began(self, now: float) -> None:
         """Record the start of a background fsync."""
         self.syncing = True
+        self.slow_from = now if self._was_slow else now + SLOW_SYNC
         self._aim = self.size
         self._last = now
 
+    def returned(self, seconds: float) -> None:
+        """Record how long the background fsync has taken. Its thread calls this, because the main thread may be busy
+        with a slow request, whose write must not be postponed."""
+        self._was_slow = seconds >= SLOW_SYNC
+        self.slow_from = inf
+
     def ended(self, *, ok: bool) -> None:
         """Record the end of a background fsync. After a failure, the next one covers the same data again."""
-        self.syncing = False
+        self.syncing, self.slow_from = False, inf
         if ok:
             self.synced = max(self.synced, self._aim)
 
@@ -96,7 +111,7 @@ class Flushing:
     def open(self, size: int) -> None:
         """Switch to another file, whose existing bytes are on disk."""
         self.size = self.synced = self._aim = size
-        self.syncing = False
+        self.syncing, self.slow_from = False, inf
         self._postponed = None
 
     def complains(self, now: float) -> bool:

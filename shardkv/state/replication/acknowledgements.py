@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from ...cluster.quorum.in_sync import Copy
 from ...errors import ReplyError
 from ...persist.aof.synced import SyncedWrites
+from ...replication.primary import NO_AOF
 from ..batch_time import BatchTime
 from ..statistics.stats import Stats
 from .downstream import Downstream
@@ -71,14 +72,14 @@ class Acknowledgements:
         for words in requests[at:]:
             match words:
                 case [b"REPLCONF", b"ACK", offset]:
-                    fsynced = b"0"
+                    fsynced = b""
                 case [b"REPLCONF", b"ACK", offset, b"FACK", fsynced]:
                     pass
                 case _:
                     break
-            if not (offset.isdigit() and fsynced.isdigit()) or len(offset) > 18 or len(fsynced) > 18:
+            if not (offset.isdigit() and (len(words) == 3 or fsynced.isdigit())) or max(len(offset), len(fsynced)) > 18:
                 break  # the command checks that the numbers fit into 64 bits
-            self.acknowledged(session, int(offset), int(fsynced))
+            self.acknowledged(session, int(offset), int(fsynced or NO_AOF))
             at += 1
         if at > start:
             self._stats.by_command["replconf"].calls += at - start
@@ -107,6 +108,17 @@ class Acknowledgements:
         self._waits[session] = _Wait(session.blocked, count, logs)
         self._downstream.ask()
 
+    def hasten_fsyncs(self, session: Session, count: int, logs: int) -> None:
+        """Start the fsyncs that a client's WAITAOF lacks. If too few replicas have an AOF, no fsync can end that wait,
+        so the periodic ones are enough."""
+        if count > self._downstream.primary.replicas_with_aof:
+            return
+        here, there = self.fsynced(session)
+        if here < logs:
+            self._synced.demand()
+        if there < count:
+            self._synced.on_demand_of_replicas()
+
     def reached(self, session: Session) -> int:
         """How many replicas have acknowledged a client's last write."""
         return self._downstream.primary.reached(session.written)
@@ -114,7 +126,7 @@ class Acknowledgements:
     def fsynced(self, session: Session) -> tuple[int, int]:
         """How many AOFs have fsynced a client's last write: the local one (0 or 1), and those of replicas."""
         here = self._synced.on_disk.period >= session.aof_period
-        # A replica without an AOF stays at 0, which is also the offset of the writes before the first replica came.
+        # A replica that has synced nothing reports 0, which is also the offset of the writes before any replica came.
         return int(here), self._downstream.primary.fsynced(max(session.written, 1))
 
     def serve_waits(self) -> None:

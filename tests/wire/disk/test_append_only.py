@@ -429,11 +429,31 @@ def test_waitaof_starts_the_fsync_here_and_on_a_replica() -> None:
             wait_for(lambda: client("GET", "n") == b"399")
 
 
+def attach(replica: Client, admin: Client, *fack: object) -> None:
+    """Make a connection a replica that has acknowledged one byte."""
+    admin.must("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+    replica.send("PSYNC", "?", -1)
+    wait_for(lambda: b"state=online" in admin.must("INFO", "replication"), 60)
+    replica.send("REPLCONF", "ACK", 1, *fack)
+    wait_for(lambda: b"state=online,offset=1," in admin.must("INFO", "replication"))
+
+
+@pytest.mark.parametrize(("fack", "replicas"), [((), 1), (("FACK", 0), 2)])
+def test_a_waitaof_for_more_replicas_than_have_an_aof_starts_no_fsync(fack: tuple, replicas: int) -> None:
+    with Node(**LOGGED) as node, node.client() as replica, node.client() as client:
+        attach(replica, client, *fack)
+        for _ in range(5):
+            client.pipeline([["INCR", "n"], ["WAITAOF", 1, replicas, 5]])
+        client.must("SET", "last", 1)
+        stream = b""
+        while b"last" not in stream:
+            stream += replica.socket.recv(4096)
+        assert b"shardkv-fsync" not in stream
+
+
 def test_the_clients_of_one_round_ask_the_replicas_for_one_fsync() -> None:
     with Node(**LOGGED) as node, node.client() as replica, node.client() as admin, ExitStack() as stack:
-        admin.must("CONFIG", "SET", "repl-diskless-sync-delay", 0)
-        replica.send("PSYNC", "?", -1)
-        wait_for(lambda: b"state=online" in admin.must("INFO", "replication"), 60)
+        attach(replica, admin, "FACK", 0)
         clients = [stack.enter_context(node.client()) for _ in range(5)]
         for client in clients:
             client.must("PING")

@@ -11,7 +11,7 @@ cdef ObjectField FLUSHING = object_field(AofWriter, b"flushing", b"Flushing")
 cdef ObjectField POSITION = object_field(AofWriter, b"position", b"Callable[[], tuple[int, ResumePoint | None]] | None")
 cdef ObjectField AOF_STATE = object_field(AofWriter, b"state", b"AofState")
 cdef IntField AOF_SIZE = int_field(AofState, b"size", b"int")
-cdef BoolField SYNCING = bool_field(Flushing, b"syncing", b"bool")
+cdef FloatField SLOW_FROM = float_field(Flushing, b"slow_from", b"float")
 cdef IntField FILE_SIZE = int_field(Flushing, b"size", b"int")
 cdef ObjectField CHECKSUM = object_field(AofWriter, b"checksum", b"RunningChecksum")
 cdef ObjectField HASH = object_field(RunningChecksum, b"_hash", b"xxh3_64")
@@ -90,7 +90,8 @@ cdef bint write_aof(Rounds rounds) except -1:
         return False
     if <str>rounds.config.appendfsync == SYNCS_ALWAYS:
         return False
-    if field_bool(field_get(writer, FLUSHING), SYNCING) and rounds.config.durability != "quorum":
+    cdef double began = clock_seconds(CLOCK_BOOTTIME)
+    if began >= field_float(field_get(writer, FLUSHING), SLOW_FROM) and rounds.config.durability != "quorum":
         return False
     cdef bint is_annotated = field_get(writer, POSITION) != Py_None
     if is_annotated:
@@ -101,7 +102,6 @@ cdef bint write_aof(Rounds rounds) except -1:
     del rounds.records[:]
     if is_annotated:
         data = append_checksum(field_get(writer, CHECKSUM), data)
-    cdef double began = clock_seconds(CLOCK_BOOTTIME)
     try:
         written = OS.write(descriptor, data)
     except OSError:
