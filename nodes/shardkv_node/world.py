@@ -7,8 +7,8 @@ import platform
 import re
 import secrets
 import sys
-from collections.abc import Callable, Container, Iterable
-from contextlib import ExitStack, suppress
+from collections.abc import Callable, Container, Iterable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -87,6 +87,7 @@ class NodeWorld:
         self.stopping = trio.Event()
         self.exit_inside_script: Callable[[], None] = exit_process
         self.shutdown_hooks: list[Callable[[Shutdown], None]] = []
+        self._closed_ports: list[Listeners | UnixListener] = []  #: by a shutdown that may still fail
         self.supervised = "no"
         self.tls = Tls(config, log)
         self.user_lines: Callable[[], list[str]] = list  #: the ``user`` lines for CONFIG REWRITE
@@ -297,48 +298,79 @@ class NodeWorld:
 
     # ---- the process
 
+    def finish_clients(self, seconds: float, *, force: bool) -> bool:
+        """See World. The ports close first, because a client with several addresses tries the next only when it is
+        refused."""
+        with self._reopening_on_error():
+            self.append_only.refuse_shutdown(Shutdown(save=None, force=force))
+        self._close_ports()
+        sessions, cluster = self._clients_to_close(force=force), self.cluster
+        if self.reactor.is_in_round and sessions:
+            return False
+        for session in sessions:
+            self.reactor.finish(session)
+        if cluster is None:
+            return not self.reactor.is_finishing
+        cluster.endpoint.close_relayed(seconds)
+        cluster.send_published()
+        is_publishing = cluster.bus.last_messages.are_on_their_way()
+        return not (is_publishing or self.reactor.is_finishing or cluster.endpoint.is_finishing)
+
     def shutdown(self, *, save: bool | None, force: bool) -> None:
-        """Close the client ports, run the ``shutdown_hooks`` and stop the node. The hooks can take long, and a client
-        with several addresses tries the next only when it is refused. If a hook fails, the ports open again and this
-        raises OSError, unless ``force``."""
+        """Close the client ports, run the ``shutdown_hooks`` and stop the node. If a hook fails, the ports open again
+        and this raises OSError, unless ``force``."""
         order = Shutdown(save=save, force=force)
-        try:
+        with self._reopening_on_error():
             self.append_only.refuse_shutdown(order)
-            with ExitStack() as undo:
-                for listeners in self._all_listeners():
-                    listeners.suspend()
-                    undo.callback(self._resume, listeners)
-                # The clients of a single server have nowhere else to go, so they stay in case the snapshot fails.
-                if force or self.cluster is not None or self.engine.readiness.is_replica:
-                    self._disconnect_clients()
-                for before_shutdown in self.shutdown_hooks:
-                    before_shutdown(order)
-                undo.pop_all()
-        except OSError:
-            self._log("warning", "Errors trying to shut down the server. Check the logs for more information.")
-            raise
+            self._close_ports()
+            if self.cluster is not None:
+                self.cluster.endpoint.close_relayed()
+            for session in self._clients_to_close(force=force):
+                self.reactor.close(session)
+            for before_shutdown in self.shutdown_hooks:
+                before_shutdown(order)
         # Clients are served until the tasks are cancelled, and their writes would be missing from the final snapshot.
         self.engine.readiness.pause(FOREVER, False, Reason.SHUTDOWN)
         self.stopping.set()
+
+    @contextmanager
+    def _reopening_on_error(self) -> Iterator[None]:
+        try:
+            yield
+        except OSError:
+            self.reopen_ports()
+            self._log("warning", "Errors trying to shut down the server. Check the logs for more information.")
+            raise
+
+    def _close_ports(self) -> None:
+        self._closed_ports = self._all_listeners()
+        for listeners in self._closed_ports:
+            listeners.suspend()
+        if self.cluster is not None:
+            self.cluster.endpoint.is_stopping = True
+
+    def reopen_ports(self) -> None:
+        """See World."""
+        while self._closed_ports:
+            try:
+                self._closed_ports.pop().resume()
+            except ListenFault as fault:
+                self._log("warning", f"Warning: {fault}")
+        if self.cluster is not None:
+            self.cluster.endpoint.is_stopping = False
 
     def _all_listeners(self) -> list[Listeners | UnixListener]:
         replica_port = None if self.cluster is None else self.cluster.endpoint.listening.replica
         own = self.listeners, self.tls_listeners, self.unix_listener, self.metrics_listeners
         return [each for each in (*own, self.endpoint_listeners, replica_port) if each is not None]
 
-    def _resume(self, listeners: Listeners | UnixListener) -> None:
-        try:
-            listeners.resume()
-        except ListenFault as fault:
-            self._log("warning", f"Warning: {fault}")
-
-    def _disconnect_clients(self) -> None:
-        """A client that has sent SHUTDOWN stays, because it takes the end of its connection for the end of the node."""
-        if self.cluster is not None:
-            self.cluster.endpoint.close_relayed()
-        for session in list(self.engine.clients.sessions.values()):
-            if session.kind in ("normal", "pubsub") and session.last_command != "shutdown":
-                self.reactor.close(session)
+    def _clients_to_close(self, *, force: bool) -> list[Session]:
+        """The clients of a single server have nowhere else to go, so they stay in case the snapshot fails. A client
+        that has sent SHUTDOWN stays too, because it takes the end of its connection for the end of the node."""
+        if not (force or self.cluster is not None or self.engine.readiness.is_replica):
+            return []
+        sessions = self.engine.clients.sessions.values()
+        return [each for each in sessions if each.kind in ("normal", "pubsub") and each.last_command != "shutdown"]
 
     # ---- snapshots
 

@@ -126,7 +126,7 @@ def assemble(
     downstream = Downstream(
         config, world, rng, readiness, time, stats, sessions, history, primary, sharding, propagation, names
     )
-    departure = Departure(stats, sessions, waiting, commands, sharding)
+    departure = Departure(stats, sessions, commands, sharding)
     stopping = Stopping(config, world, readiness, time, sessions, waiting, downstream, sharding, departure)
     ctx.replication = replication = Replication(
         config,

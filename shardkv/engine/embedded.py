@@ -50,6 +50,13 @@ class NoWorld:
     def purge_memory(self) -> None:
         """The memory is the embedding process's."""
 
+    def finish_clients(self, seconds: float, *, force: bool) -> bool:
+        """No reply is ever on its way."""
+        return True
+
+    def reopen_ports(self) -> None:
+        """There are no ports."""
+
     def shutdown(self, *, save: bool | None, force: bool) -> None:
         """There is no process to end."""
         raise ReplyError("ERR SHUTDOWN is not supported by an embedded engine")

@@ -268,10 +268,10 @@ def truncated(number: float) -> int:
 
 
 def _failure(name: str, facts: tuple[Any, ...]) -> ScriptError:
-    """The error that ended a script, with its location."""
+    """The error that ended a script, with its location. A redirection gets none, because clients parse its text."""
     text: bytes = facts[0]
     source, line, counted = (*facts[1:], None, None, None)[:3]
     shown = text.decode("utf-8", "surrogateescape")
-    if isinstance(source, bytes) and isinstance(line, bytes):
+    if isinstance(source, bytes) and isinstance(line, bytes) and not (counted and text.startswith(b"MOVED ")):
         shown += f" script: {name}, on {source.decode('utf-8', 'surrogateescape')}:{line.decode()}."
     return ScriptError(shown, counted=bool(counted))

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from ..declaration.flags import Flags
 from ..extensions import SharedField
 from .mode import Mode
 
@@ -71,6 +72,11 @@ class Blocked:
     # ---- written by ``BlockedClients``
     due: SharedField[int | None] = None  #: see ``Deadlines``
     among: SharedField[tuple[Waiters, ...]] = ()  #: the blocked clients of each of its keys
+
+    @property
+    def waits_for_others(self) -> bool:
+        """Whether the request may wait without end, as BLPOP does, and not just for the answer of another node."""
+        return bool(self.keys or self.again) or Flags.BLOCKING in self.command.flags
 
 
 @dataclass(slots=True, eq=False)

@@ -71,6 +71,14 @@ class World(Protocol):
     def purge_memory(self) -> None:
         """Release free memory to the operating system, as far as the allocator can."""
 
+    def finish_clients(self, seconds: float, *, force: bool) -> bool:
+        """Accept no more clients, and close their connections between two requests. Returns whether all replies and
+        published messages have been delivered. Call it again until then, for at most ``seconds``. Raises OSError if the
+        node must not stop."""
+
+    def reopen_ports(self) -> None:
+        """Accept clients again, because a shutdown has been cancelled."""
+
     def shutdown(self, *, save: bool | None, force: bool) -> None:
         """Shut down at once. Raises OSError if saving fails, and then the node keeps running."""
 

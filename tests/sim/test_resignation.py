@@ -7,7 +7,7 @@ from itertools import count
 import pytest
 from shardkv_testing.simulation.network import Cluster
 
-from shardkv.cluster.admin.describe import nodes_text, readable_replicas
+from shardkv.cluster.admin.describe import listed_replicas, nodes_text
 from shardkv.cluster.orders import AnnounceStop, Resign
 from tests.sim.durable_world import DurableWorld
 
@@ -85,7 +85,7 @@ def test_all_nodes_take_a_stopping_node_without_slots_off_their_maps_until_it_re
         for name in shards.hosts:
             view, seen = shards.view(name), shards.machine(name).liveness()
             failed = {line.split()[0] for line in nodes_text(view, seen).splitlines() if "fail" in line}
-            assert failed.isdisjoint(node.id for node in readable_replicas(view, seen))
+            assert failed.isdisjoint(node.id for _, node in listed_replicas(view, seen))
             assert not any(node.failing for node in view.nodes.values())
             found.add(frozenset(failed))
         return found

@@ -75,6 +75,13 @@ class FakeWorld:
         """A session has output, or may go on; see ``EngineClient.settle``."""
         self.woken.append(session)
 
+    def finish_clients(self, seconds: float, *, force: bool) -> bool:
+        """No reply is ever on its way."""
+        return True
+
+    def reopen_ports(self) -> None:
+        """There are no ports."""
+
     def shutdown(self, *, save: bool | None, force: bool) -> None:
         """SHUTDOWN."""
         self.asked.append(("shutdown", (save, force)))

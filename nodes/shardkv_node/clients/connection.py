@@ -41,6 +41,7 @@ class Connection(Recipient):
         "follow",
         "held_before_input",
         "interest",
+        "is_finishing",
         "parser",
         "partial_request",
         "prefetched",
@@ -70,6 +71,7 @@ class Connection(Recipient):
         #: The socket is not read until this many bytes of the client's held replies have been released.
         self.held_before_input: SharedField[int] = 0
         self.ended = 0.0  #: after the end of its input: when its requests last made progress
+        self.is_finishing = False  #: Its input has ended, but its client may still wait for replies.
         self.follow: Callable[[int, int], None]  #: sets the events that the socket is polled for
         self.partial_request: SharedField[bytes] = b""  #: an incomplete request that the fast path has left
         self.prefetched: SharedField[bytes] = b""  #: input that an I/O thread has read; it follows ``partial_request``
@@ -96,13 +98,6 @@ class Connection(Recipient):
             return 0
         return (READ if self.prefetched else 0) | (WRITE if self.unsent else 0)
 
-    def send_last(self, data: bytes) -> None:
-        """Send to a client whose input has ended. After the first reply that does not fit, it gets no more."""
-        with suppress(OSError):
-            if self.send(data) == len(data):
-                return
-        self.send = len  # discards
-
     def cut_off(self) -> None:
         """Let no further byte reach the client, whoever sends it. The poller then reports the connection's end."""
         self.session.close_after_reply = True
@@ -124,9 +119,10 @@ class Connection(Recipient):
             self._counted = len(self.unsent)
 
     def discard_unsent(self) -> None:
-        """Free the output of a closed connection."""
+        """Free the output that cannot be sent any more."""
         self._uncount(self.unsent)
         self.unsent.clear()
+        self.unsent_at = 0
 
     def _uncount(self, first_pieces: Collection[bytes]) -> None:
         if self._counted:

@@ -5,14 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
-from shardkv.declaration.flags import Flags
 from shardkv.state.faults import contained, note_memory_error
 
 from ..process.clock import stopwatch, unix_ms
 from ..process.periodic import HAS_WORK, UNTIL_WOKEN, Rest
 from .handshakes import Handshakes
+from .late_closes import LateCloses
 from .poller import READ, WRITE
-from .resets import Resets
 
 if TYPE_CHECKING:
     from shardkv.engine.engine import Engine
@@ -26,7 +25,7 @@ if TYPE_CHECKING:
 UNREAD_MAX: Final = 64 * 1024 * 1024
 #: Each sweep checks a tenth of the connections, and at least this many.
 SWEEP_MIN: Final = 32
-#: The requests of a client that has closed its side are given up after this long without progress.
+#: A connection whose input has ended is closed after this long without progress of its requests or replies.
 LINGER_SECONDS: Final = 1.0
 
 
@@ -50,7 +49,7 @@ class Connections:
         self._unswept: list[Connection] = []
         self._sweep_size = SWEEP_MIN
         self._needs_pass = False  #: a connection that the last sweep has passed may linger, or have unsent replies
-        self._resets = Resets()
+        self._late_closes = LateCloses()
         self.handshakes = Handshakes(poller, self.drop)
 
     def add(self, connection: Connection) -> None:
@@ -68,17 +67,20 @@ class Connections:
         if self.rounds is not None:
             self.rounds.add(fd, connection)
 
-    def drop(self, connection: Connection, *, has_left: bool = False) -> None:
-        """Close a connection and end its session. ``has_left``: the client has just closed its side."""
+    def drop(self, connection: Connection) -> None:
+        """Close a connection and end its session."""
         session = connection.session
         if session.closed:
             return
         fd = connection.sock.fileno()
         if not connection.ended:
             self._stop_polling(fd)
-        if session.relay and (has_left or connection.ended):
-            self._resets.add(fd)
-        connection.sock.close()
+        elif connection.interest:
+            self._poller.unregister(fd)
+        if connection.is_finishing:
+            self._late_closes.close(connection.sock, resets=bool(session.relay))
+        else:
+            connection.sock.close()
         connection.discard_unsent()
         self.writers -= bool(connection.interest & WRITE)
         del self.by_fd[fd]
@@ -94,29 +96,60 @@ class Connections:
         self._poller.unregister(fd)
 
     def end_input(self, connection: Connection) -> None:
-        """A client has closed its side. It stays connected for the requests that one server would have run by now."""
+        """A client has closed its side. It stays connected for the requests that one server would have run by now. A
+        relay also closes its side when it stops, and its client then still waits for replies."""
         session = connection.session
         if session.closed or connection.ended:
             return
-        if not connection.unsent and (connection.held or session.out or self._has_work(session)):
-            self._stop_polling(connection.sock.fileno())
-            self.linger(connection)
+        connection.is_finishing = bool(session.relay)
+        if connection.is_finishing or (not connection.unsent and self._has_more(connection)):
+            self._read_no_more(connection)
         else:
-            self.drop(connection, has_left=True)
+            self.drop(connection)
+
+    def finish(self, connection: Connection) -> None:
+        """Close a connection between two requests. Those that have begun get their replies, except for a blocked one,
+        which is withdrawn."""
+        if not connection.ended:
+            connection.is_finishing = True
+            connection.session.waiting.clear()
+            self._read_no_more(connection)
+
+    @property
+    def is_finishing(self) -> bool:
+        """Whether the last replies of some connection are still to reach its client."""
+        self._late_closes.sweep()
+        return bool(self._late_closes) or any(connection.is_finishing for connection in self.by_fd.values())
+
+    def _read_no_more(self, connection: Connection) -> None:
+        self._stop_polling(connection.sock.fileno())
+        self.writers -= bool(connection.interest & WRITE)
+        connection.interest, connection.ended = 0, stopwatch()
+        self.linger(connection)
+        if connection.unsent or self._has_more(connection):
+            self.watch(connection)
+        else:
+            self.drop(connection)
 
     def linger(self, connection: Connection) -> None:
         """Keep a client without further input for its remaining requests, or else only for its replies."""
         connection.ended = stopwatch()
         self._ask_for_sweep()
-        if not self._has_work(connection.session):
+        if connection.is_finishing:
+            self._engine.observers.waiting.withdraw(connection.session)
+        if not self._has_work(connection):
             connection.session.close_after_reply = True
             connection.session.refresh()
 
-    def _has_work(self, session: Session) -> bool:
-        """Whether a client's requests wait only for other nodes, for locks or for their turn."""
-        blocked = session.blocked
-        if blocked is not None:
-            return not (blocked.keys or blocked.again or Flags.BLOCKING in blocked.command.flags)
+    def _has_more(self, connection: Connection) -> bool:
+        return bool(connection.held or connection.session.out) or self._has_work(connection)
+
+    def _has_work(self, connection: Connection) -> bool:
+        """Whether a client's requests wait only for other nodes, for locks or for their turn. Another node may answer a
+        blocked request before it learns that this is withdrawn."""
+        session = connection.session
+        if session.blocked is not None:
+            return connection.is_finishing or not session.blocked.waits_for_others
         return bool(session.waiting) and self._engine.readiness.pausing.until is None
 
     def watch(self, connection: Connection) -> None:
@@ -134,7 +167,7 @@ class Connections:
             if session.closed:
                 return
         must_wait = session.unsent >= UNREAD_MAX or connection.held_before_input or session in self.postponed
-        interest = 0 if must_wait and not session.is_replica else READ
+        interest = 0 if connection.ended or (must_wait and not session.is_replica) else READ
         if connection.unsent:
             interest |= WRITE
             if not connection.interest & WRITE:
@@ -142,7 +175,12 @@ class Connections:
         if interest != connection.interest:
             self.writers += bool(interest & WRITE) - bool(connection.interest & WRITE)
             connection.interest = interest
-            connection.rearm()
+            if not connection.ended:
+                connection.rearm()
+            elif interest:
+                self._poller.register(connection.sock.fileno(), interest)
+            else:
+                self._poller.unregister(connection.sock.fileno())
 
     # ---- unexpected exceptions
 
@@ -176,7 +214,7 @@ class Connections:
     def rest_of_sweep(self) -> Rest:
         """When ``sweep`` could next find something to do. A pass over all connections takes ten calls, so there is no
         rest during one. Only requests make clients larger."""
-        if self._unswept or self._is_pass_due or self._resets:
+        if self._unswept or self._is_pass_due or self._late_closes:
             return HAS_WORK
         return Rest(under_requests=0.0) if self._config.maxmemory_clients else UNTIL_WOKEN
 
@@ -186,7 +224,7 @@ class Connections:
 
     def sweep(self) -> None:
         """Close idle clients, and apply soft output limits."""
-        self._resets.sweep()
+        self._late_closes.sweep()
         if self._config.maxmemory_clients:
             self._engine.clients.limits.evict()
         timeout = self._config.timeout
@@ -196,13 +234,22 @@ class Connections:
             if session.closed:
                 continue
             self._needs_pass |= bool(connection.ended or connection.unsent)
-            if connection.ended and stopwatch() - connection.ended > LINGER_SECONDS:
+            if connection.ended and stopwatch() - connection.ended > self._seconds_to_linger(connection):
                 self.drop(connection)
+            elif connection.is_finishing and session.blocked is not None:
+                self._engine.observers.waiting.withdraw(session)  # A forwarded request may have blocked only now.
             elif timeout and _may_time_out(session) and now - session.last_seen > timeout * 1000:
                 self._log("verbose", "Closing idle client")
                 self.drop(connection)
             elif connection.unsent:
                 self.watch(connection)
+
+    def _seconds_to_linger(self, connection: Connection) -> float:
+        """A client that still reads gets more time for a reply that other nodes hold up. A relay's client may have
+        given up instead, and its requests must not run long after that."""
+        may_run_late = connection.session.relay and self._has_work(connection)
+        is_patient = connection.is_finishing and not (connection.unsent or may_run_late)
+        return max(LINGER_SECONDS, self._config.shutdown_timeout if is_patient else 0)
 
     def _next_to_sweep(self) -> list[Connection]:
         """The next tenth of the connections: checking ten thousand at once would delay requests."""

@@ -486,6 +486,24 @@ class Reactor:
         connection = self._connections.by_session.get(session.id)
         return connection is not None and bool(connection.ended)
 
+    @property
+    def is_in_round(self) -> bool:
+        """Whether a request may be running."""
+        return self._serving
+
+    @property
+    def is_finishing(self) -> bool:
+        """Whether the last replies of some connection are still to reach its client."""
+        return self._connections.is_finishing
+
+    def finish(self, session: Session) -> None:
+        """Close a client's connection between two requests. During a round that is not possible, and it closes now."""
+        connection = self._connections.by_session.get(session.id)
+        if connection is None or self._serving:
+            self.close(session)
+        else:
+            self._connections.finish(connection)
+
     def close(self, session: Session) -> None:
         """Close a client's connection now."""
         connection = self._connections.by_session.get(session.id)

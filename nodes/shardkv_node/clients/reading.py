@@ -88,6 +88,8 @@ class Reader:
 
     def _read(self, connection: Connection) -> bytes:
         """The client's next bytes, if any. Handles the end of its input."""
+        if connection.ended:
+            return b""
         size = RECEIVE if len(connection.partial_request) < RECEIVE else RECEIVE_HUGE
         if connection.prefetched:
             data, connection.prefetched = connection.prefetched, b""

@@ -15,6 +15,7 @@ from .system cimport (
 )
 
 import os
+import queue
 import struct
 import threading
 
@@ -34,7 +35,7 @@ cdef enum:
     PIECE = 64 * 1024
     PIECES_MOST = 4  #: The most pieces that are read from one socket before the others get their turn.
     EVENTS = 64
-    ALL = -1  #: This order to the thread closes all pairs. It is sent in place of both descriptors.
+    ALL = -1  #: This order to the thread is that of ``release``. It is sent in place of both descriptors.
     DEAD = -2  #: This order to the thread is that of ``close_dead``. It is followed by milliseconds.
 
 
@@ -88,9 +89,11 @@ cdef class ThreadPipes:
     cdef long closed  #: The number of closed pairs. Only the relay thread writes it.
     cdef Pair *pairs
     cdef Pair *dead  #: Closed pairs that events of this round may still name.
+    cdef object released  #: The thread puts the result of ``release`` into this queue.
     cdef char[PIECE] piece
 
     def __init__(self):
+        self.released = queue.SimpleQueue()
         self.orders, self.mailbox = os.pipe()
         self.epoll = epoll_create1(EPOLL_CLOEXEC)
         cdef epoll_event event
@@ -112,9 +115,12 @@ cdef class ThreadPipes:
         self.opened += 1
         os.write(self.mailbox, struct.pack("ii", client, front))
 
-    def close_all(self):
-        """Close all pairs."""
+    def release(self):
+        """Stop copying. Returns both descriptors of each pair, and the replies that its client has yet to be sent."""
+        if not len(self):
+            return []
         os.write(self.mailbox, struct.pack("ii", ALL, ALL))
+        return self.released.get()  # The thread never waits for anything but its orders and the GIL.
 
     def close_dead(self, double patience):
         """Close the pairs whose front has acknowledged nothing for ``patience`` seconds."""
@@ -144,12 +150,26 @@ cdef class ThreadPipes:
         for i in range(size // <ssize_t>(2 * sizeof(int))):
             if fds[2 * i] >= 0:
                 self.open_pair(fds[2 * i], fds[2 * i + 1])
-                continue
-            following = self.pairs
-            while following != NULL:
-                pair, following = following, following.after
-                if fds[2 * i] == ALL or is_dead(pair, fds[2 * i + 1]):
-                    self.close_pair(pair)
+            elif fds[2 * i] == ALL:
+                self.release_pairs()
+            else:
+                following = self.pairs
+                while following != NULL:
+                    pair, following = following, following.after
+                    if is_dead(pair, fds[2 * i + 1]):
+                        self.close_pair(pair)
+
+    cdef void release_pairs(self) noexcept with gil:
+        cdef list released = []
+        cdef Pair *pair
+        try:
+            while self.pairs != NULL:
+                pair = self.pairs
+                replies = b"" if pair.front.held == NULL else pair.front.held[pair.front.held_at : pair.front.held_size]
+                released.append((pair.client.fd, pair.front.fd, replies))
+                self.remove_pair(pair)
+        finally:
+            self.released.put(released)
 
     cdef void open_pair(self, int client, int front) noexcept nogil:
         cdef Pair *pair = <Pair *>calloc(1, sizeof(Pair))
@@ -167,8 +187,16 @@ cdef class ThreadPipes:
             self.close_pair(pair)
 
     cdef void close_pair(self, Pair *pair) noexcept nogil:
-        self.close_end(&pair.client)
-        self.close_end(&pair.front)
+        """Closing the sockets is not enough, because a forked child may have them too."""
+        self.remove_pair(pair)
+        shutdown(pair.client.fd, SHUT_RDWR)
+        shutdown(pair.front.fd, SHUT_RDWR)
+        close(pair.client.fd)
+        close(pair.front.fd)
+
+    cdef void remove_pair(self, Pair *pair) noexcept nogil:
+        self.remove_end(&pair.client)
+        self.remove_end(&pair.front)
         if pair.before == NULL:
             self.pairs = pair.after
         else:
@@ -178,12 +206,8 @@ cdef class ThreadPipes:
         pair.closed, pair.after, self.dead = True, self.dead, pair
         self.closed += 1
 
-    cdef void close_end(self, End *end) noexcept nogil:
-        """Stop polling a socket, shut it down and close it. Closing is not enough, because a forked child may have it
-        too."""
+    cdef void remove_end(self, End *end) noexcept nogil:
         epoll_ctl(self.epoll, EPOLL_CTL_DEL, end.fd, NULL)
-        shutdown(end.fd, SHUT_RDWR)
-        close(end.fd)
         free(end.held)
 
     cdef void handle(self, End *end, unsigned int events) noexcept nogil:

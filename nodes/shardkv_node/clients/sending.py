@@ -108,12 +108,9 @@ class Sender:
         size = len(out[0]) if len(out) == 1 else sum(map(len, out))
         if size >= self._observer.long_output and not self._engine.clients.limits.admits(session, size):
             return
-        if connection.ended:
-            self._send_last(connection)
-            return
         if connection.recall is not None and self._connections.rounds is not None:
             self._connections.rounds.recall_if_sending(session.fd)
-        if connection.unsent or size > JOIN:
+        if connection.unsent or size > JOIN or connection.ended:
             connection.keep(size)
             self.flush(connection)
             return
@@ -137,22 +134,19 @@ class Sender:
         elif session.close_after_reply:
             self._connections.drop(connection)
 
-    def _send_last(self, connection: Connection) -> None:
-        session = connection.session
-        connection.send_last(b"".join(session.out))
-        session.out.clear()
-        if session.close_after_reply and not connection.held:
-            self._connections.drop(connection)
-
     def flush(self, connection: Connection) -> None:
         """Send buffered output, up to this client's share of a round."""
         session, connections = connection.session, self._connections
         try:
             pushed = connection.push(max(SEND_LEAST, SEND // max(1, connections.writers)))
         except OSError:
-            connections.drop(connection)
-            return
+            if not connection.ended:
+                connections.drop(connection)
+                return
+            connection.discard_unsent()  # Its remaining requests still run.
+            pushed = 0
         if pushed:
+            connection.ended = connection.ended and stopwatch()
             self._stats.bytes_out += pushed
             self._stats.writes += 1
             session.last_seen = self._engine.time.now  # a client that reads a large reply slowly is not idle

@@ -51,6 +51,7 @@ from .bus_links import (
 )
 from .bus_writers import Writers
 from .dialling import dial, unwrapped
+from .last_messages import LastMessages
 from .pubsub_links import PubSubLinks
 
 RECEIVE_SIZE = 64 * 1024  # per turn, so that a flood on one link cannot stall clients
@@ -105,6 +106,7 @@ class Bus:
         self._ready: set[Link] = set()
         self._writers = Writers(clock, lambda: self.limits.longest_delay)
         self._pubsub = PubSubLinks(self._writers, self._start_dial, clock)
+        self.last_messages = LastMessages(self._ready, self._writers, clock)
         self._gathered: dict[Link, None] | None = None  # the links with messages that wait for the end of ``gather``
         self._tellings: dict[str, float] = {}
         self._sent = dict.fromkeys(COUNTER_NAMES.values(), 0)

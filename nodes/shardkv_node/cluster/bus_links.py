@@ -121,6 +121,7 @@ class Link:
     pubsub_dialled_at: float = 0.0
     carrier: Link | None = None  # the pub/sub link, once it has taken over the published messages
     window: SendWindow | None = None  # of an outbound pub/sub link
+    has_published: bool = False  # a published message has been queued on it
     is_held: bool = False  # a pub/sub link waits for the messages that its main link has sent
 
     def add(self, payload: bytes, published: int | None) -> None:
@@ -130,6 +131,7 @@ class Link:
             self.queue.append(self._frame(payload))
         else:
             self.backlog.append((payload, published))
+            self.has_published = True
 
     def pass_backlog(self, other: Link) -> None:
         """Move the published messages that wait to the end of another link's backlog."""

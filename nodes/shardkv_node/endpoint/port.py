@@ -2,7 +2,8 @@
 it. The exception is a replica that has all keys, which serves the clients of its replica port itself.
 
 A connection stays with the node that serves it. When that node loses its role, it and the relays close these
-connections, so that an application is never split between two fronts. A new connection waits until there is a front.
+connections, so that an application is never split between two fronts. As long as that node works, they first get the
+replies to the requests that it has begun. A new connection waits until there is a front.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from shardkv.cluster.topology.nodes import FAILING, Node, NodeId
 from shardkv.state.mode import Mode
 
 from ..clients.accepting import TOO_MANY, Arrival
+from ..clients.connections import LINGER_SECONDS
 from ..clients.listeners import Listeners
 from ..process.periodic import repeat, while_true
 from ..process.tasks import start_task
@@ -79,6 +81,7 @@ class EndpointPort:
         self._suspected_front: Node | None = None  #: the front, if this node suspects it and no majority has agreed
         self._closed_reason = ""  #: why the endpoint port is closed
         self.is_front = False
+        self.is_stopping = False  #: the node accepts no more clients, also from relays
 
     def _make_listeners(self, door: Callable[[socket.socket, tuple[str, int]], None]) -> Listeners:
         reception = self._reactor.reception
@@ -124,9 +127,15 @@ class EndpointPort:
         if self._running:
             self.listening.update(cut_off=bool(self._closed_reason))
 
-    def close_relayed(self) -> None:
-        """Close the connections that another node serves, and those that wait for a front."""
-        self._relays.close_all()
+    def close_relayed(self, seconds: float = 0.0) -> None:
+        """Close the connections that wait for a front, and those that another node serves. The latter get so many
+        seconds for their last replies."""
+        self._relays.close_all(seconds)
+
+    @property
+    def is_finishing(self) -> bool:
+        """Whether a relayed connection waits for its last replies."""
+        return self._relays.is_finishing
 
     # ---- the cluster changes
 
@@ -151,7 +160,7 @@ class EndpointPort:
             return
         had_all_keys, self._has_all_keys = self._has_all_keys, enabled and front.has_all_keys(view, view.me)
         if had_all_keys and not self._has_all_keys:
-            self._close_sessions(lambda session: session.mode is Mode.REPLICA)
+            self._close_sessions(lambda session: session.mode is Mode.REPLICA, self._reactor.close)
         node = front.serving(view) if enabled else None
         is_front = node is view.me and (self.is_front or view.state == "ok")
         remote = None if node is None or node is view.me or node.flags & FAILING else node
@@ -180,8 +189,11 @@ class EndpointPort:
 
     def _change_front(self, view: ClusterView, remote: Node | None, *, is_front: bool) -> None:
         if self.is_front:
-            self._close_sessions(lambda session: session.mode is Mode.ENDPOINT)
+            close = self._reactor.finish if view.state == "ok" else self._reactor.close
+            self._close_sessions(lambda session: session.mode is Mode.ENDPOINT, close)
             self._relay_keys.clear()
+        if self._remote_front is not None:
+            self._relays.end_relayed(LINGER_SECONDS if _is_healthy(view, self._remote_front.id) else 0.0)
         self.is_front, self._remote_front = is_front, remote
         where = "this node" if is_front else "no node for now" if remote is None else remote.address
         self._log("notice", f"Connections to the endpoint port go to {where}.")
@@ -197,11 +209,11 @@ class EndpointPort:
         lost = {id for id, key in self._relay_keys.items() if not _is_healthy(view, id) or self._key_of(id) != key}
         if lost:
             self._relay_keys = {id: key for id, key in self._relay_keys.items() if id not in lost}
-            self._close_sessions(lambda session: session.relay in lost)
+            self._close_sessions(lambda session: session.relay in lost, self._reactor.close)
 
-    def _close_sessions(self, is_chosen: Callable[[Session], bool]) -> None:
+    def _close_sessions(self, is_chosen: Callable[[Session], bool], close: Callable[[Session], None]) -> None:
         for session in list(filter(is_chosen, self._engine.clients.sessions.values())):
-            self._reactor.close(session)
+            close(session)
 
     # ---- new connections
 
@@ -234,7 +246,8 @@ class EndpointPort:
         greeting, answer = front.read_greeting(signed, self._key), front.LATER
         # A new node must wait until its key is known, because the key's arrival would look like a restart.
         is_known = greeting is not None and self._key_of(greeting.relay)
-        if greeting and is_known and self.is_front and self._view and _is_healthy(self._view, greeting.relay):
+        serves = self.is_front and not self.is_stopping
+        if greeting and is_known and serves and self._view and _is_healthy(self._view, greeting.relay):
             answer = front.ACCEPTED if greeting.secure == speaks_tls(self._config) else front.MISMATCH
         try:
             sock.send(answer, socket.MSG_DONTWAIT)  # a new socket has room for a byte

@@ -29,7 +29,7 @@ from ..process.periodic import Alarm
 from ..process.process import raise_descriptor_limit
 from ..process.resolver import resolver
 from ..process.tasks import start_task
-from .pipes import Pipes, TaskPipes
+from .pipes import Pipes, TaskPipes, close_pair
 
 if TYPE_CHECKING:
     from shardkv.cluster.topology.nodes import Node, NodeId
@@ -100,6 +100,7 @@ class Relays:
         self._retry_seconds = _RETRY_SECONDS
         self._logged_reason = ""  #: why clients were last turned away, so that it is logged once
         self._pipes: Pipes | None = None
+        self._finishing: TaskPipes  #: the connections that only wait for their last replies
         self._nursery: trio.Nursery
 
     @property
@@ -122,6 +123,7 @@ class Relays:
     def start(self, nursery: trio.Nursery) -> None:
         """Begin to serve."""
         self._nursery = nursery
+        self._finishing = TaskPipes(nursery)
         start_task(nursery, "Retrying to relay clients", self._retry.run)
 
     def take(self, sock: socket.socket, peer: tuple[str, int]) -> None:
@@ -130,11 +132,26 @@ class Relays:
         self._waiting[client] = None
         self._attempt(client)
 
+    @property
+    def is_finishing(self) -> bool:
+        """Whether a connection that is being closed waits for its last replies."""
+        return bool(self._finishing)
+
+    def end_relayed(self, seconds: float) -> None:
+        """Close the relayed connections. They get so many seconds for the replies to the requests that have been passed
+        on. Without any, those that are being closed already wait no longer."""
+        released = [] if seconds else self._finishing.release()
+        released += () if self._pipes is None else self._pipes.release()
+        for client, upstream, replies in released:
+            if seconds:
+                self._finishing.finish(client, upstream, replies, seconds)
+            else:
+                close_pair(socket.socket(fileno=client), socket.socket(fileno=upstream))
+        self._reactor.yield_soon()
+
     def follow(self, myself: NodeId, node: Node | None) -> None:
-        """Switch to another front, or to none. Relayed connections are closed, and waiting clients are offered to the
-        new front."""
+        """Switch to another front, or to none, after ``end_relayed``. Waiting clients are offered to the new front."""
         self._myself, self._front, self._retry_seconds = myself, node, _RETRY_SECONDS
-        self._close_relayed()
         for client in list(self._waiting):
             client.delayed = True
             self._end_attempt(client)
@@ -148,9 +165,9 @@ class Relays:
         self._awaiting_retry.clear()
         return clients
 
-    def close_all(self) -> None:
-        """Close the relayed connections and those that wait, without an error: their clients will try another node."""
-        self._close_relayed()
+    def close_all(self, seconds: float) -> None:
+        """``end_relayed``, and close the connections that wait, without an error: their clients try another node."""
+        self.end_relayed(seconds)
         for client in list(self._waiting):
             self._end_attempt(client)
             client.sock.close()
@@ -165,12 +182,13 @@ class Relays:
     @property
     def has_clients(self) -> bool:
         """Whether any client is relayed, or waits for that."""
-        return bool(self._pipes or self._waiting)
+        return bool(self._pipes or self._waiting or self._finishing)
 
     def expire(self) -> None:
         """Close the connections that have waited too long, have died, or whose clients have left. Call it regularly."""
         if self._pipes:
             self._pipes.close_dead(patience_of(self._config))
+        self._finishing.close_dead(patience_of(self._config))
         limit = stopwatch() - 2 * self._config.cluster_node_timeout / 1000 - _PATIENCE_SECONDS
         for client in list(self._waiting):
             if client.has_given_up:
@@ -301,7 +319,3 @@ class Relays:
 
             return ThreadPipes()
         return TaskPipes(self._nursery)
-
-    def _close_relayed(self) -> None:
-        if self._pipes is not None:
-            self._pipes.close_all()

@@ -66,8 +66,11 @@ def _line(view: ClusterView, node: Node, seen: Seen, tls: bool) -> str:
 
 
 def _as_shown(node: Node, seen: Seen) -> Node:
-    is_leaving = seen.get(node.id, _UNHEARD).stopping and not node.slots
-    return replace(node, flags=node.flags & ~PFAIL | FAIL) if is_leaving else node
+    return replace(node, flags=node.flags & ~PFAIL | FAIL) if _is_leaving(node, seen) else node
+
+
+def _is_leaving(node: Node, seen: Seen) -> bool:
+    return seen.get(node.id, _UNHEARD).stopping and not node.slots
 
 
 def info_text(
@@ -117,21 +120,33 @@ def _doubts_text(view: ClusterView) -> str:
     )
 
 
-def slots_reply(view: ClusterView, seen: Seen, settings: Settings, tls: bool = False) -> list[Reply]:
-    """CLUSTER SLOTS: ``[first, last, primary, replica ...]`` for every run of slots, ascending.
-
-    Replicas that have failed, are loading or have no data are left out: clients would send reads there.
-    """
+def slots_reply(
+    view: ClusterView, seen: Seen, settings: Settings, tls: bool = False, *, keeps_last: bool = False
+) -> list[Reply]:
+    """CLUSTER SLOTS: ``[first, last, primary, replica ...]`` for every run of slots, ascending."""
     nodes = {node.id: [_endpoint_reply(node, settings, tls)] for node in view.nodes.values() if node.slots}
-    for replica in readable_replicas(view, seen):
-        nodes.get(replica.primary or "", []).append(_endpoint_reply(replica, settings, tls))
+    for primary, replica in listed_replicas(view, seen, keeps_last=keeps_last):
+        nodes.get(primary, []).append(_endpoint_reply(replica, settings, tls))
     runs = sorted((start, end, node) for node in nodes for start, end in ranges_of(view.nodes[node].slots))
     return [[start, end, *nodes[node]] for start, end, node in runs]
 
 
-def readable_replicas(view: ClusterView, seen: Seen) -> list[Node]:
-    """The replicas that CLUSTER SLOTS lists."""
-    return [node for node in view.nodes.values() if node.primary and _health(node, seen) == b"online"]
+def listed_replicas(view: ClusterView, seen: Seen, *, keeps_last: bool = False) -> list[tuple[NodeId, Node]]:
+    """The replicas that CLUSTER SLOTS lists, each after its primary's ID.
+
+    Those that have failed, are loading, have no data or are stopping are left out: clients would send reads there. With
+    ``keeps_last``, a shard that would have no replica keeps one stopping node, as it would with Redis. That may be its
+    former primary, which has not begun to replicate yet.
+    """
+    nodes = view.nodes.values()
+    listed = [(node.primary, node) for node in nodes if node.primary and _health(node, seen) == b"online"]
+    stopping = [node for node in nodes if _is_leaving(node, seen) and not (node.failing or _is_loading(node, seen))]
+    if keeps_last and stopping:
+        with_replica = {primary for primary, _ in listed}
+        for owner in (node for node in nodes if node.slots and node.id not in with_replica):
+            mates = [node for node in stopping if node.primary == owner.id or node.shard_id == owner.shard_id != ""]
+            listed += [(owner.id, node) for node in mates[:1]]
+    return listed
 
 
 def _endpoint(node: Node, settings: Settings) -> str | None:
@@ -202,5 +217,9 @@ def _member_reply(node: Node, primary: Node, seen: Seen, settings: Settings) -> 
 def _health(node: Node, seen: Seen) -> bytes:
     if _as_shown(node, seen).failing:
         return b"fail"
+    return b"loading" if _is_loading(node, seen) else b"online"
+
+
+def _is_loading(node: Node, seen: Seen) -> bool:
     heard = seen.get(node.id, _UNHEARD)
-    return b"loading" if node.is_replica and (heard.loading or not heard.offset) else b"online"
+    return node.is_replica and (heard.loading or not heard.offset)

@@ -95,7 +95,7 @@ def cluster_nodes(ctx: Context) -> Reply:
 )
 def cluster_slots(ctx: Context) -> Reply:
     """Returns the mapping of slots to nodes."""
-    return _slot_map(ctx, slot_maps.SLOTS)
+    return _slot_map(ctx, slot_maps.SLOTS if ctx.session.library_name else slot_maps.SLOTS_FOR_UNNAMED)
 
 
 @command(

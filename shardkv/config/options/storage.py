@@ -78,8 +78,8 @@ class Snapshots(Table, title="snapshotting"):
     shutdown_timeout = Option(
         Integer(0),
         10,
-        "Seconds that a shutdown waits for replicas to catch up. A cluster node that is in use first redirects its "
-        "clients, also for at most this time.",
+        "Seconds that a shutdown waits for replicas to catch up. The waits of a cluster node for its clients to move, "
+        "and for its last replies to arrive, each have the same limit.",
     )
 
 

@@ -486,6 +486,8 @@ class Proxying:
             return
         if earlier:
             session.out.append(earlier)
+        if blocked.on_timeout is NO_REPLY and reply is not None and reply.startswith(b"-UNBLOCKED"):
+            reply = None  # The request was withdrawn.
         if reply is None:
             session.close_after_reply = True
         self._ctx.observers.waiting.end(session, NO_REPLY if silent or reply is None else Encoded(reply))

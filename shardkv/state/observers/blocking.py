@@ -409,6 +409,19 @@ class BlockedClients:
         self.end(session, reply)
         return True
 
+    def withdraw(self, session: Session) -> None:
+        """End a wait for others without a reply, because the connection is about to close. The requests behind it never
+        run. A forwarded request stays blocked until its node has confirmed that, or has answered it after all."""
+        blocked = session.blocked
+        if blocked is None or blocked.done or not blocked.waits_for_others:
+            return
+        session.waiting.clear()
+        if blocked.elsewhere:
+            blocked.on_timeout = NO_REPLY
+            self.cancel(session, error=True)
+        else:
+            self.remove(session)
+
 
 def _count(counts: dict[Any, int], what: object, change: int) -> None:
     """Change a count, and keep none that is zero."""

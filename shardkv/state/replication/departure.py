@@ -1,12 +1,13 @@
 """A cluster node that is about to stop lets its clients move to other nodes first.
 
 A cluster client learns of a change only when it reads the slot map, and some do that only every few seconds. Until then
-it would dial a closed port. So a node that is in use has all nodes take it off their slot maps, and redirects the
-requests that still arrive, including the reads of READONLY clients.
+it would dial a closed port. So a node that is in use has all nodes take it off their slot maps, and keeps answering as
+any replica does. It never redirects a READONLY client's reads, because MOVED makes some libraries forget the primary.
 
-A node is *in use* while clients send requests with keys, or PUBLISH, to its own ports. The last request of each
-connection tells that. Monitoring, probes, other nodes and ``shardkv-admin`` do not count. Nor do idle subscribers and
-the clients of the endpoint ports, because nothing but a closed connection makes them move.
+A node is *in use* while clients that a new slot map can move send requests with keys, or PUBLISH, to it. The last
+request of each connection tells that. Monitoring, probes, other nodes, ``shardkv-admin`` and clients that have not
+logged in do not count. Nor do idle subscribers, blocked readers, the clients of the endpoint ports, and those of
+``cluster-proxy`` that have read no slot map, because nothing but a closed connection makes them move.
 """
 
 from __future__ import annotations
@@ -17,9 +18,8 @@ from ..clients.reserve import is_privileged
 from ..clients.sessions import Sessions
 from ..dispatch import Commands
 from ..late_modules import orders
-from ..observers.blocking import BlockedClients
 from ..session import Session
-from ..sharding.sharding import Sharding
+from ..sharding.sharding import Sharding, identity_of
 from ..statistics.stats import Stats
 
 #: A node is no longer in use after this many milliseconds without a request.
@@ -31,16 +31,14 @@ _WITHOUT_KEYS: Final = frozenset({"exec", "multi", "publish", "wait", "waitaof"}
 class Departure:
     """Watches the use of a node. Times are Unix milliseconds."""
 
-    def __init__(
-        self, stats: Stats, sessions: Sessions, waiting: BlockedClients, commands: Commands, sharding: Sharding
-    ) -> None:
+    def __init__(self, stats: Stats, sessions: Sessions, commands: Commands, sharding: Sharding) -> None:
         self._stats = stats
         self._sessions = sessions
-        self._waiting = waiting
         self._commands = commands
         self._sharding = sharding
         self._redirections = 0
         self._used_at = 0
+        self._is_announced = False
 
     def begin(self) -> None:
         """A shutdown begins."""
@@ -52,14 +50,13 @@ class Departure:
             self._used_at = max(self._used_at, session.last_seen)
 
     def watch(self, now: int) -> bool:
-        """Return whether the node is in use. If it is, send its clients elsewhere."""
+        """Return whether the node is in use. If it is, take it off the slot maps."""
         if self._sharding.cluster is None:
             return False
         # The counter also shows the clients that have sent another request since their redirection.
         before, self._redirections = self._redirections, self._stats.errors.get("MOVED", 0)
-        used = (
-            now if session.held else session.last_seen for session in self._sessions.values() if self._uses(session)
-        )
+        users = filter(self._uses, self._sessions.values())
+        used = (now if _will_be_redirected(session) else session.last_seen for session in users)
         self._used_at = now if self._redirections > before else max(self._used_at, max(used, default=0))
         is_in_use = now < self._used_at + QUIET_MS
         if is_in_use:
@@ -67,20 +64,22 @@ class Departure:
         return is_in_use
 
     def _uses(self, session: Session) -> bool:
-        """Whether a connection is that of an application, by its last request."""
-        if session.is_primary or session.mode.hides_cluster or is_privileged(session):
+        """Whether a connection is that of a cluster client, by its last request."""
+        if session.is_primary or session.mode.hides_cluster or is_privileged(session) or not session.authenticated:
+            return False
+        if session.mode.forwards and identity_of(session) not in self._sharding.map_readers:
             return False
         command = self._commands.names.table.spellings.get(session.last_command.encode())
         return command is not None and (bool(command.keys) or command.name in _WITHOUT_KEYS)
 
     @property
-    def can_redirect(self) -> bool:
+    def can_move_clients(self) -> bool:
         """Whether other nodes serve all slots."""
         cluster = self._sharding.cluster
-        return cluster is not None and not cluster.view.me.slots and not self.has_nowhere_to_redirect
+        return cluster is not None and not cluster.view.me.slots and not self.leaves_clients_nowhere
 
     @property
-    def has_nowhere_to_redirect(self) -> bool:
+    def leaves_clients_nowhere(self) -> bool:
         """Whether clients have nowhere to go. A node that has been removed remembers its cluster. One that has just
         been elected does not serve yet, and could not hand over yet either. A replica whose primary has exited does
         not stay to be elected, since the whole cluster may be stopping."""
@@ -97,8 +96,11 @@ class Departure:
         self._announce(is_stopping=False)
 
     def _announce(self, *, is_stopping: bool) -> None:
-        cluster, reads = self._sharding.cluster, self._sharding.replica_reads
-        if cluster is not None and reads.redirects != is_stopping:
-            reads.redirects = is_stopping
-            cluster.order(orders.AnnounceStop(is_stopping))
-            self._waiting.refuse(self._commands.routes.waiting_refusal)
+        if self._sharding.cluster is not None and self._is_announced != is_stopping:
+            self._is_announced = is_stopping
+            self._sharding.cluster.order(orders.AnnounceStop(is_stopping))
+
+
+def _will_be_redirected(session: Session) -> bool:
+    """Whether a client has a blocked or postponed request that gets MOVED when this node hands over."""
+    return session.held and not (session.readonly or session.mode.forwards)

@@ -3,8 +3,11 @@
 Writes are paused meanwhile, and SHUTDOWN ABORT cancels it. A second SHUTDOWN waits for the first. With FAILOVER, a
 primary of a cluster first lets a replica take over (``cluster/failover/resignation.py``).
 
-A cluster node without slots first redirects its clients while it is in use (``departure.py``), also for at most
+A cluster node without slots first lets its clients move while it is in use (``departure.py``), also for at most
 ``shutdown-timeout``. It may be elected meanwhile, or join an in-sync set, so with FAILOVER it resigns again afterwards.
+
+At last the node closes its ports, and finishes what it has begun: it delivers the replies and the published messages
+that are on their way. That too takes at most ``shutdown-timeout``.
 
 A primary refuses SHUTDOWN while it writes its initial AOF. The sender of a signal would not learn of a refusal, so
 after a signal the node keeps serving until that file is complete, and shuts down then.
@@ -30,17 +33,8 @@ from .departure import Departure
 from .downstream import Downstream
 
 _FAILED = "ERR Errors trying to SHUTDOWN. Check logs."
-
-
-@dataclass(frozen=True, slots=True)
-class _Order:
-    """A pending shutdown: its options, its deadline in Unix milliseconds, and the offset that replicas must reach. The
-    offset excludes later PING and GETACK commands."""
-
-    save: bool | None
-    force: bool
-    until: int
-    offset: int
+#: A node that has been told to hurry waits at most this many seconds for its last replies.
+_HURRIED_SECONDS = 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,6 +46,17 @@ class _Request:
     force: bool
     failover: bool
     since: int
+    is_replaced: bool = False  #: A replica has taken over, so there are no replicas to wait for.
+
+
+@dataclass(frozen=True, slots=True)
+class _Order:
+    """A shutdown that waits for replicas: its deadline in Unix milliseconds, and the offset that they must reach. The
+    offset excludes later PING and GETACK commands."""
+
+    request: _Request
+    until: int
+    offset: int
 
 
 class Stopping:
@@ -73,6 +78,8 @@ class Stopping:
         self._departure = departure
         self.note_closed = departure.note_closed
         self._waits_for_clients = True  #: False once that wait is over or unwanted
+        self._is_hurried = False
+        self._after_replies: _Request | None = None  #: This shutdown waits for its last replies to be delivered.
         self._after_clients: _Request | None = None  #: This shutdown waits for its clients to move.
         self._failover: _Request | None = None  #: This shutdown waits for a successor.
         self._after_aof: _Request | None = None  #: This shutdown waits for the initial AOF.
@@ -88,16 +95,18 @@ class Stopping:
 
     @property
     def waiting(self) -> bool:
-        """Whether a shutdown is waiting for replicas, for clients or for the initial AOF."""
-        return bool(self._order or self._failover or self._after_clients or self._after_aof)
+        """Whether a shutdown is waiting for replicas, clients, its last replies or the initial AOF."""
+        return bool(self._order or self._failover or self._after_clients or self._after_aof or self._after_replies)
 
     @property
     def left(self) -> int | None:
         """The milliseconds until its deadline, or None."""
         if self._failover is not None or self._after_aof is not None:
             return self._config.shutdown_timeout * 1000  # it has not begun to run
-        if self._after_clients is not None:
-            return max(0, self._after_clients.since + self._config.shutdown_timeout * 1000 - self._time.now)
+        if (request := self._after_clients or self._after_replies) is not None:
+            seconds = self._config.shutdown_timeout
+            seconds = min(seconds, _HURRIED_SECONDS) if self._is_hurried else seconds
+            return max(0, request.since + seconds * 1000 - self._time.now)
         return None if self._order is None else max(0, self._order.until - self._time.now)
 
     def begin(self, *, save: bool | None, now: bool, force: bool, failover: bool = False) -> bool:
@@ -106,9 +115,9 @@ class Stopping:
         OSError, and then the node keeps running."""
         if force:
             self._after_aof = None
-        if now or self._readiness.busy is not None or self._readiness.loading:  # Nothing might call ``look``.
+        if now or not self._can_wait:
             self.hurry()
-            self._after_clients = None
+            self._after_clients = self._after_replies = None
         if self.waiting:
             return False
         self._log("warning", "User requested shutdown...")
@@ -121,7 +130,12 @@ class Stopping:
 
     def hurry(self) -> None:
         """Let the pending shutdown, or else the next one, not wait for clients."""
-        self._waits_for_clients = False
+        self._waits_for_clients, self._is_hurried = False, True
+
+    @property
+    def _can_wait(self) -> bool:
+        """During a script or while the data are loaded, nothing might call ``look``."""
+        return self._readiness.busy is None and not self._readiness.loading
 
     def _resign_and_stop(self, request: _Request) -> bool:
         self._is_in_use()  # Clients must not take this node for a replica to read from once it has handed over.
@@ -129,14 +143,14 @@ class Stopping:
             self._log("notice", "Asking a replica to take over before shutting down.")
             self._failover = request
             return False
-        return not self._begins_to_redirect(request) and self._stop(request)
+        return not self._begins_to_wait_for_clients(request) and self._stop(request)
 
     def _is_in_use(self) -> bool:
         return self._waits_for_clients and self._config.shutdown_timeout > 0 and self._departure.watch(self._time.now)
 
-    def _begins_to_redirect(self, request: _Request) -> bool:
-        if self._departure.can_redirect and self._is_in_use():
-            self._log("notice", "Redirecting clients before shutting down.")
+    def _begins_to_wait_for_clients(self, request: _Request) -> bool:
+        if self._departure.can_move_clients and self._is_in_use():
+            self._log("notice", "Waiting for clients to move before shutting down.")
             self._after_clients = replace(request, since=self._time.now)
         return self._after_clients is not None
 
@@ -150,18 +164,17 @@ class Stopping:
         return self._readiness.aof.awaiting_base and not self._readiness.is_replica
 
     def _stop(self, request: _Request) -> bool:
-        save, force, seconds = request.save, request.force, self._config.shutdown_timeout
-        if self.by_signal and not force and self._lacks_aof and self._readiness.aof.rewrite_ok:
+        seconds = self._config.shutdown_timeout
+        if self.by_signal and not request.force and self._lacks_aof and self._readiness.aof.rewrite_ok:
             self._log("warning", "Waiting for the initial AOF before shutting down.")
             self._after_aof = request
             return False
         # A busy script would keep the replicas from catching up.
-        if request.now or not seconds or not self._lagging() or self._readiness.busy is not None:
-            self._end(save, force=force)
-            return True
+        if request.now or request.is_replaced or not seconds or not self._lagging() or self._readiness.busy is not None:
+            return self._begin_finishing(request)
         self._readiness.pause(FOREVER, True, Reason.SHUTDOWN)
         self._log("notice", "Waiting for replicas before shutting down.")
-        self._order = _Order(save, force, self._time.now + seconds * 1000, self._downstream.history.offset)
+        self._order = _Order(request, self._time.now + seconds * 1000, self._downstream.history.offset)
         self._downstream.ask()  # faster than the periodic acknowledgements
         return False
 
@@ -173,26 +186,21 @@ class Stopping:
             self._check_clients(self._after_clients)
         if self._after_aof is not None:
             self._check_aof(self._after_aof)
-        order = self._order
-        if order is None or (now < order.until and self._lagging()):
-            return
-        try:
-            self._end(order.save, force=order.force)
-        except OSError:
-            self._cancel()  # the log has the reason
-        else:
-            self._order = None
+        if self._after_replies is not None:
+            self._resume(self._finish, self._after_replies)
+        elif self._order is not None and (now >= self._order.until or not self._lagging()):
+            self._resume(self._begin_finishing, self._order.request)
 
     def _end_failover(self, request: _Request) -> None:
         self._failover = None
         replaced = self._sharding.cluster is not None and self._sharding.cluster.machine.view.me.is_replica
         self._log("notice", "A replica has taken over." if replaced else "No replica has taken over.")
-        if not self._begins_to_redirect(request):
-            self._resume(self._stop, replace(request, now=request.now or replaced))
+        if not self._begins_to_wait_for_clients(request):
+            self._resume(self._stop, replace(request, is_replaced=replaced))
 
     def _check_clients(self, request: _Request) -> None:
         is_in_use = self._is_in_use()
-        if is_in_use and self.left and not self._departure.has_nowhere_to_redirect:
+        if is_in_use and self.left and not self._departure.leaves_clients_nowhere:
             return
         if is_in_use:
             self._log("notice", "Shutting down although clients still send requests.")
@@ -222,8 +230,9 @@ class Stopping:
 
     def _cancel(self) -> None:
         """Reply with an error to the clients blocked in SHUTDOWN, and resume writes."""
-        self._order = self._failover = self._after_clients = self._after_aof = None
-        self.by_signal, self._waits_for_clients = False, True
+        self._order = self._failover = self._after_clients = self._after_aof = self._after_replies = None
+        self.by_signal, self._waits_for_clients, self._is_hurried = False, True, False
+        self._world.reopen_ports()
         self._departure.cancel()
         for session in list(self._sessions.values()):
             if session.blocked is not None and session.blocked.command.name == "shutdown":
@@ -234,8 +243,23 @@ class Stopping:
         offset = self._downstream.history.offset if self._order is None else self._order.offset
         return [replica for replica in self._downstream.primary.replicas.values() if replica.acked < offset]
 
-    def _end(self, save: bool | None, *, force: bool) -> None:
-        """Log the state of the replicas and shut down. Raises OSError."""
+    def _begin_finishing(self, request: _Request) -> bool:
+        self._report_replicas()
+        self._order, self._after_replies = None, replace(request, since=self._time.now)
+        return self._finish(request)
+
+    def _finish(self, request: _Request) -> bool:
+        """Shut down, unless replies are on their way and there is time left. Raises OSError."""
+        seconds = (self.left or 0) / 1000 if self._can_wait and not request.now else 0
+        if seconds and not self._world.finish_clients(seconds, force=request.force):
+            return False
+        self._after_replies = None
+        if self._readiness.is_replica and self._config.durability == "quorum":
+            self._downstream.transport.break_link()  # or its primary's replies would wait while it saves
+        self._world.shutdown(save=request.save, force=request.force)
+        return True
+
+    def _report_replicas(self) -> None:
         offset = self._downstream.history.offset
         replicas = self._downstream.primary.replicas.values()
         behind = self._lagging()
@@ -250,9 +274,6 @@ class Stopping:
         if replicas:
             synced = len(replicas) - len(behind)
             self._log("notice", f"{synced} of {len(replicas)} replicas are in sync when shutting down.")
-        if self._readiness.is_replica and self._config.durability == "quorum":
-            self._downstream.transport.break_link()  # or its primary's replies would wait while it saves
-        self._world.shutdown(save=save, force=force)
 
     def _log(self, level: str, text: str) -> None:
         self._world.log(level, text)

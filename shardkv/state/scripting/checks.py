@@ -118,7 +118,8 @@ class ScriptChecks:
         if refusal is not None:
             if refusal.text.startswith("CLUSTERDOWN The cluster is down"):
                 return _DOWN_READ_ONLY if "read commands" in refusal.text else _DOWN
-            return _FOREIGN
+            # A removed node has no keys, so the script has changed nothing, and a client may run it again elsewhere.
+            return refusal if refusal.code == "MOVED" and self._sharding.former_view is not None else _FOREIGN
         locks = self._sharding.locks
         if (locks.holds or locks.keys) and any(locks.covers(words[at]) for at in command.key_positions(words)):
             return _LOCKED

@@ -21,7 +21,7 @@ _EVERYWHERE: Final = bytearray(b"\x01" * SLOT_COUNT)
 class ReplicaReads:
     """The conditions for such reads."""
 
-    __slots__ = ("_readiness", "_routed", "_shard", "clustered", "lacks_copy", "late", "redirects")
+    __slots__ = ("_readiness", "_routed", "_shard", "clustered", "lacks_copy", "late")
 
     def __init__(self, readiness: Readiness) -> None:
         self._readiness = readiness
@@ -30,7 +30,6 @@ class ReplicaReads:
         self.clustered = False
         self.late = False  #: its copy is older than ``cluster-replica-max-lag``
         self.lacks_copy = False  #: it has no copy of its shard yet
-        self.redirects = False  #: it is about to stop, so it sends READONLY clients to its primary
 
     @property
     def open(self) -> bool:
@@ -52,10 +51,6 @@ class ReplicaReads:
             self._routed = readable
             self._shard[:] = readable
 
-    def serves(self, session: Session) -> bool:
-        """Whether a client of a cluster gets its reads answered by this node while it is a replica."""
-        return session.readonly and not self.redirects
-
     def slots_for(self, session: Session) -> bytearray | None:
         """The slots that a session may read without the gates (1 by slot), or None."""
         if not self.open or not session.on_fast_path:
@@ -63,5 +58,5 @@ class ReplicaReads:
         if session.mode is Mode.REPLICA:
             return _EVERYWHERE
         if self.clustered:
-            return self._shard if self.serves(session) else None
+            return self._shard if session.readonly else None
         return _EVERYWHERE if session.readonly or not session.redirects else None

@@ -164,8 +164,7 @@ class Routes:
         if self._sharding.stands_alone(session):
             return None
         cluster = self._sharding.cluster
-        readonly = self._sharding.replica_reads.serves(session)
-        asker = RequestTraits(write=blocked.command.is_write, readonly=readonly, tls=session.secure)
+        asker = RequestTraits(write=blocked.command.is_write, readonly=session.readonly, tls=session.secure)
         return refuse_waiting(cluster.view, cluster.machine.settings, key_slot(next(iter(blocked.keys))), asker)
 
     def split_refusal(self, session: Session, blocked: Blocked) -> ReplyError | None:
@@ -190,7 +189,7 @@ class Routes:
 
         asker = RequestTraits(
             write=self._store.writes(session, command, words),
-            readonly=self._sharding.replica_reads.serves(session),
+            readonly=session.readonly,
             asking=asking,
             migrate=command.name == "migrate",
             across=command.name == "move"
