@@ -224,6 +224,10 @@ bench: servers $(VENV)/.group-bench ## CPU time, memory and latency beside Redis
 projects: servers ## the test suites of public projects, and client libraries through failovers, beside Redis (downloads; minutes)
 	$(BIN)/python -m tests.projects $(ARGS)
 
+.PHONY: clients
+clients: servers ## real cluster clients and queue workers through restarts, resharding and a killed host, beside Redis (Debian; downloads; half an hour)
+	$(BIN)/python -m tests.projects.clients $(ARGS)
+
 .PHONY: search-libraries
 search-libraries: setup $(VENV)/.group-search-libraries ## redis-om, RedisVL, LangChain and LangGraph on the search module (downloads)
 	$(PYTEST) tests/types/search/libraries.py $(ARGS)

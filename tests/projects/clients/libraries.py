@@ -36,7 +36,8 @@ class Program:
 
 def _debian(folder: Path, release: str, package: str, *others: str) -> tuple[Path, str]:
     """The root folder of packages with all that they depend on, and the version of the first."""
-    root = folder / package
+    folder.mkdir(exist_ok=True)
+    root = folder / f"{package}-{release}"
     if not (root / "version").exists():
         shutil.rmtree(root, ignore_errors=True)
         with TemporaryDirectory(dir=folder) as place:
@@ -49,8 +50,9 @@ def _debian(folder: Path, release: str, package: str, *others: str) -> tuple[Pat
 
 
 def _loaded(root: Path, program: str) -> list[str | Path]:
-    loader = next(root.glob("usr/lib/*-linux-gnu/ld-linux*"))
-    return [loader, "--library-path", loader.parent, next(root.glob(f"usr/bin/{program}"))]
+    loader = next(root.glob("**/lib/*-linux-gnu/ld-linux*"))
+    libraries = _search_path(root, "lib/*-linux-gnu", "usr/lib/*-linux-gnu")  # Before Debian 13 they lie in both.
+    return [loader, "--library-path", libraries, next(root.glob(f"usr/bin/{program}"))]
 
 
 def _search_path(root: Path, *patterns: str) -> str:
@@ -70,10 +72,10 @@ def go_redis(folder: Path) -> Program:
     return Program(found, [built])
 
 
-def phpredis(folder: Path) -> Program:
-    root, found = _debian(folder, RELEASE, "php-redis", "php-cli")
+def php_with_redis(folder: Path, release: str, program: Path) -> Program:
+    root, found = _debian(folder, release, "php-redis", "php-cli")
     modules = [f"-dextension={next(root.glob(f'usr/lib/php/*/{name}.so'))}" for name in ("igbinary", "redis")]
-    return Program(found, [*_loaded(root, "php[0-9]*"), "-n", *modules, PROGRAMS / "phpredis.php"])
+    return Program(found, [*_loaded(root, "php[0-9]*"), "-n", "-ddisplay_errors=stderr", *modules, program])
 
 
 def predis(folder: Path) -> Program:
@@ -82,10 +84,10 @@ def predis(folder: Path) -> Program:
     return Program(found, [*_loaded(root, "php[0-9]*"), *settings, PROGRAMS / "predis.php"])
 
 
-def redis_rb(folder: Path) -> Program:
-    root, found = _debian(folder, RELEASE, "ruby-redis")
+def ruby_with(folder: Path, release: str, package: str, program: Path) -> Program:
+    root, found = _debian(folder, release, package, "ruby")
     libraries = "usr/share/rubygems-integration/*/gems/*/lib", "usr/lib/ruby/[0-9v]*", "usr/lib/*/ruby/[0-9]*"
-    command = [*_loaded(root, "ruby[0-9]*"), "--disable-gems", PROGRAMS / "redis_rb.rb"]
+    command = [*_loaded(root, "ruby[0-9]*"), "--disable-gems", program]
     return Program(found, command, {"RUBYLIB": _search_path(root, *libraries)})
 
 
@@ -96,23 +98,23 @@ def perl_redis(folder: Path) -> Program:
     return Program(found, [*_loaded(root, "perl"), PROGRAMS / "perl_redis.pl"], {"PERL5LIB": libraries}, ways)
 
 
-def _from_npm(folder: Path, package: str, wanted: str, program: str) -> Program:
+def from_npm(folder: Path, package: str, wanted: str, program: Path) -> Program:
     node = shutil.which("node")
     if node is None or not shutil.which("npm"):
         raise Failed("it needs Node.js and npm")
     root = folder / f"{package}-{wanted}"
     if not (root / "node_modules" / package).exists():
         run("npm", "install", "--silent", "--ignore-scripts", "--prefix", str(root), f"{package}@{wanted}")
-    return Program(wanted, [node, PROGRAMS / program], {"NODE_PATH": str(root / "node_modules")})
+    return Program(wanted, [node, program], {"NODE_PATH": str(root / "node_modules")})
 
 
 LIBRARIES: Final[dict[str, Callable[[Path], Program]]] = {
     "redis-py": lambda folder: Program(version("redis"), [sys.executable, PROGRAMS / "redis_py.py"]),
-    "node-redis": lambda folder: _from_npm(folder, "redis", "6.4.0", "node_redis.js"),
-    "ioredis": lambda folder: _from_npm(folder, "ioredis", "6.2.0", "ioredis.js"),
+    "node-redis": lambda folder: from_npm(folder, "redis", "6.4.0", PROGRAMS / "node_redis.js"),
+    "ioredis": lambda folder: from_npm(folder, "ioredis", "6.2.0", PROGRAMS / "ioredis.js"),
     "go-redis": go_redis,
-    "phpredis": phpredis,
+    "phpredis": lambda folder: php_with_redis(folder, RELEASE, PROGRAMS / "phpredis.php"),
     "predis": predis,
-    "redis-rb": redis_rb,
+    "redis-rb": lambda folder: ruby_with(folder, RELEASE, "ruby-redis", PROGRAMS / "redis_rb.rb"),
     "perl-redis": perl_redis,
 }

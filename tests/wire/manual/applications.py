@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
 import sys
 import threading
 import time
@@ -14,10 +13,10 @@ from itertools import count
 from pathlib import Path
 from typing import Final, NamedTuple, Self
 
-import redis
-
 from shardkv.keyspace.slots import SLOT_COUNT, key_slot
-from tests.projects.clients.libraries import LIBRARIES
+from tests.projects.clients.applications import HABITS, Access, running
+from tests.projects.clients.cluster_libraries import CLUSTER_LIBRARIES
+from tests.projects.clients.clusters import store_constants
 from tests.support.launched import Launched
 from tests.support.processes import wait_for
 from tests.wire.manual.periodic_client import PeriodicClient, SlotMap
@@ -46,11 +45,11 @@ class Failure(NamedTuple):
 class Applications:
     """They run during a ``with`` block, with the password that the cluster has at its beginning.
 
-    One has the client of ``periodic_client.py``, which reads its map every ``period`` seconds. It also publishes, to a
-    subscriber on each host. The others have redis-py, and the named ``libraries`` of Node.js.
+    One imitates Lettuce and Redisson with ``periodic_client.py``, which reads its map every ``period`` seconds. It also
+    publishes, to a subscriber on each host. The others have the named ``libraries``, with their default options.
     """
 
-    def __init__(self, cluster: Launched, period: float, libraries: Sequence[str] = ()) -> None:
+    def __init__(self, cluster: Launched, period: float, libraries: Sequence[str]) -> None:
         self.failures: list[Failure] = []
         self._cluster, self._period, self._libraries, self._password = cluster, period, libraries, cluster.password
         self._rounds: Counter[str] = Counter()
@@ -71,9 +70,9 @@ class Applications:
                 client = stack.enter_context(closing(PeriodicClient(self.slots)))
                 self._repeat(f"periodic {tag}", partial(self._count, client, f"{tag}{self._password}"))
             self._repeat("publisher", partial(self._publish, stack.enter_context(closing(PeriodicClient(self.slots)))))
-            self._repeat("redis-py", partial(self._use_redis_py, stack.enter_context(self._redis_py())))
-            for library in self._libraries:
-                self._run_node(library)
+            store_constants(access := Access([self._cluster.seed], self._password, self._cluster.folder, has_tls=True))
+            programs = {name: CLUSTER_LIBRARIES[name](Path(sys.prefix)) for name in self._libraries}
+            self._real = stack.enter_context(running(programs, access, HABITS[:1]))
             self.go_on()
             self._stack = stack.pop_all()
         return self
@@ -86,11 +85,17 @@ class Applications:
         before = dict(self._rounds)
         del before["the map"]
         wait_for(lambda: all(self._rounds[name] > rounds + 1 for name, rounds in before.items()), _PATIENCE, "requests")
+        self._real.go_on()
+
+    def forgive(self, text: str) -> None:
+        """Forget the errors so far that contain this text."""
+        for each in self._real:
+            each.harm[:] = [harm for harm in each.harm if text not in harm.text]
 
     def harm(self) -> list[object]:
         """All that has gone wrong so far."""
         self.go_on()
-        return [*self.failures, *self._lost_messages()]
+        return [*self.failures, *self._real.harm, *self._lost_messages()]
 
     def _lost_messages(self) -> list[str]:
         """The acknowledged messages that reach nobody, or that a subscriber misses while it is connected."""
@@ -118,7 +123,7 @@ class Applications:
             while not self._ending.wait(pause):
                 try:
                     step(self._rounds[name])
-                except (OSError, AssertionError, redis.RedisError, redis.exceptions.RedisClusterException) as error:
+                except (OSError, AssertionError) as error:
                     self._fail(name, error)
                 self._rounds[name] += 1
 
@@ -152,35 +157,3 @@ class Applications:
                 while not self._ending.is_set():
                     if client.pending(_PAUSE):
                         received.add(int(client.read()[2]))
-
-    def _redis_py(self) -> redis.RedisCluster:
-        files = {"ssl_ca_certs": "ca.crt", "ssl_certfile": "client.crt", "ssl_keyfile": "client.key"}
-        tls = {name: str(self._cluster.folder / file) for name, file in files.items()}
-        host, port = self._cluster.seed.split(":")
-        timeouts = {"socket_timeout": _PATIENCE, "socket_connect_timeout": _PATIENCE}
-        return redis.RedisCluster(host, int(port), password=self._password, ssl=True, **tls, **timeouts)
-
-    def _use_redis_py(self, client: redis.RedisCluster, number: int) -> None:
-        for key in (f"{tag}redis-py {self._password}" for tag in TAGS[::2]):
-            client.set(key, number)
-            assert client.get(key) == b"%d" % number, key
-
-    def _run_node(self, library: str) -> None:
-        def read() -> None:
-            for line in process.stdout:
-                if line == "ok\n":
-                    self._rounds[library] += 1
-                else:
-                    self._fail(library, AssertionError(line))
-
-        cluster, program = self._cluster, Path(__file__).with_name("cluster_clients.js")
-        keys = (f"{tag}{library} {self._password}" for tag in TAGS)
-        words = ["node", "--no-warnings", program, library, cluster.seed, *keys]
-        environment = cluster.environment | LIBRARIES[library](Path(sys.prefix)).environment
-        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        process = self._stack.enter_context(
-            subprocess.Popen(words, cwd=cluster.folder, env=environment, text=True, **pipes)
-        )
-        self._rounds[library] = 0
-        self._start(read)
-        self._stack.callback(process.stdin.close)

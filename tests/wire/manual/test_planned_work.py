@@ -25,7 +25,7 @@ _, CHECK, SPREAD = blocks(PAGE, "text", "## Upgrading to a new version")[:3]
 ADD_PASSWORD, _, DROP_PASSWORD = blocks("docs/security.md", "text", "**A password.**")[0].splitlines()
 #: The seconds between two readings of the slot map by Redisson.
 PERIOD = 5
-LIBRARIES = ("ioredis", "node-redis")
+LIBRARIES = ("redis-py", "ioredis", "node-redis")
 
 
 def create_with_version_0_10(cluster: Monitored) -> list[LaunchedHost]:
@@ -64,7 +64,7 @@ def fail_over(cluster: Monitored, host: LaunchedHost) -> None:
 
 
 def upgrade(cluster: Monitored, applications: Applications) -> None:
-    """A node of 0.10.0 exits without redirecting, so the operator moves the primaries first, as upgrading.md says. A
+    """A node of 0.10.0 does not wait for clients, so the operator moves the primaries first, as upgrading.md says. A
     client that reads from such a replica has to dial it until it is back, as Lettuce does. A primary of 0.10.0 can
     also disconnect a client when it steps down, and only node-redis does not repeat its requests then."""
     applications.slots.patience = PATIENCE
@@ -75,7 +75,7 @@ def upgrade(cluster: Monitored, applications: Applications) -> None:
         host.prefix = ()
         restart(cluster, host)
     applications.go_on()
-    applications.failures[:] = [each for each in applications.failures if "Socket closed" not in str(each.error)]
+    applications.forgive("Socket closed")
     cluster.follow(SPREAD)
     applications.go_on()
     applications.slots.patience = 0
@@ -158,7 +158,7 @@ def test_a_failover_a_restart_and_a_change_of_hosts_cost_nothing(tmp_path):
         cluster.follow_certificates()
         cluster.start(*hosts)
         cluster.admin("create-cluster", *(node for host in hosts for node in host.nodes), "--replicas", 2, "--yes")
-        with Applications(cluster, period=1) as applications:
+        with Applications(cluster, period=1, libraries=["redis-py"]) as applications:
             with step("failover and restart", cluster):
                 fail_over(cluster, first)
                 restart(cluster, first)

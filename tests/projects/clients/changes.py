@@ -1,0 +1,138 @@
+"""Runs all cluster clients at once through the changes of a cluster, and compares shardkv with Redis."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+from .applications import CRASH, FAILED, SHORT_SCAN, WRONG, Applications, Harm, running
+from .clusters import Redis, Setup, Shardkv, write_java_stores
+from .libraries import Program
+from .workers import Workers
+
+Cluster = Shardkv | Redis
+KILL: Final = "a killed host"
+#: Seconds for which a host stays down.
+_DOWN: Final = 2
+
+
+def _restart_in_turn(cluster: Cluster, applications: Applications) -> None:
+    for host in range(3):
+        cluster.stop_host(host)
+        time.sleep(_DOWN)
+        cluster.start_host(host)
+        applications.go_on()
+        applications.scan()
+    cluster.spread()
+
+
+def _kill(cluster: Cluster, _: Applications) -> None:
+    cluster.kill_host(1)
+    time.sleep(_DOWN)
+    cluster.start_host(1)
+
+
+STEPS: Final[dict[str, Callable[[Cluster, Applications], None]]] = {
+    "a rolling restart": _restart_in_turn,
+    "a failover": lambda cluster, _: cluster.fail_over(),
+    "a reshard": lambda cluster, _: cluster.reshard(),
+    "add-host": lambda cluster, _: cluster.grow(),
+    "remove-host": lambda cluster, _: cluster.shrink(),
+    KILL: _kill,
+}
+
+
+@dataclass
+class Outcome:
+    """What the clients of one cluster have noticed."""
+
+    harm: list[Harm] = field(default_factory=list)
+    requests: Counter[tuple[str, str]] = field(default_factory=Counter)  #: by client and mode
+    jobs: int = 0
+    lost_jobs: Counter[str] = field(default_factory=Counter)  #: by step
+
+    def count(self, client: str, mode: str, kind: str, *, planned: bool) -> int:
+        return sum(
+            (each.client, each.mode, each.kind, each.step != KILL) == (client, mode, kind, planned)
+            for each in self.harm
+        )
+
+
+def play(cluster: Cluster, programs: Mapping[str, Program], steps: Sequence[str]) -> Outcome:
+    """Form a cluster, and take these steps. After each, all clients go on for a while and then scan the cluster."""
+    outcome = Outcome()
+    cluster.form()
+    with running(programs, cluster.access) as applications, Workers(cluster.connectors()) as workers:
+        for step in steps:
+            print(f"{time.strftime('%X')} {type(cluster).__name__}: {step}", file=sys.stderr, flush=True)
+            applications.begin(step)
+            STEPS[step](cluster, applications)
+            cluster.wait_until_healthy()
+            applications.go_on(5)
+            applications.scan()
+            outcome.lost_jobs[step] = workers.take_lost()
+        outcome.harm, outcome.jobs = applications.harm, len(workers.done)
+        for each in applications:
+            outcome.requests[each.client, each.habit.mode] += each.requests
+    return outcome
+
+
+def play_both(
+    setup: Setup, programs: Mapping[str, Program], steps: Sequence[str], folder: Path
+) -> tuple[Outcome, Outcome]:
+    """The outcomes of shardkv and of Redis. Both run at the same time, so they share the machine's load."""
+    with Shardkv(folder, setup) as ours, Redis(ours) as theirs, ThreadPoolExecutor() as threads:
+        if "jedis" in programs:
+            write_java_stores(folder)
+        first, second = (threads.submit(play, cluster, programs, steps) for cluster in (ours, theirs))
+        return first.result(), second.result()
+
+
+#: Where a client may do worse than on Redis: the start of its name, its mode, and the kind of harm. docs/clients.md
+#: gives the reason for each.
+KNOWN_CASES: Final[tuple[tuple[str, str, str], ...]] = ()
+
+
+def _is_worse(ours: int, theirs: int, kind: str) -> bool:
+    """Whether a count exceeds Redis's by more than runs vary."""
+    return ours > 2 * theirs + (10 if kind == FAILED else 2)
+
+
+def faults(ours: Outcome, theirs: Outcome) -> Iterator[str]:
+    """What shardkv must not do to its clients."""
+    for step, lost in ours.lost_jobs.items():
+        if lost and step != KILL:
+            yield f"{step} has lost {lost} jobs"
+    for client, mode in ours.requests:
+        for kind in (FAILED, WRONG, CRASH, SHORT_SCAN):
+            is_forbidden = kind in (WRONG, CRASH) or (kind, mode) == (FAILED, "default")
+            is_known = any(client.startswith(name) and (mode, kind) == tuple(case) for name, *case in KNOWN_CASES)
+            for planned in (True, False):
+                mine, other = (each.count(client, mode, kind, planned=planned) for each in (ours, theirs))
+                if (mine and planned and is_forbidden) or (_is_worse(mine, other, kind) and not is_known):
+                    when = "planned work" if planned else KILL
+                    yield f"{client} ({mode}), {kind} in {when}: {mine}, and {other} on Redis"
+
+
+def table(programs: Mapping[str, Program], ours: Outcome, theirs: Outcome) -> Iterator[str]:
+    """Lines with the counts of shardkv and of Redis."""
+    kinds = FAILED, WRONG, CRASH, SHORT_SCAN
+    yield f"{'shardkv / Redis':48}{'planned work':48}{KILL}"
+    yield f"{'':22}{'mode':10}{'requests':16}" + "".join(f"{kind:12}" for kind in kinds * 2)
+    for client, mode in ours.requests:
+        counts = [
+            [each.count(client, mode, kind, planned=planned) for each in (ours, theirs)]
+            for planned in (True, False)
+            for kind in kinds
+        ]
+        requests = f"{ours.requests[client, mode]} / {theirs.requests[client, mode]}"
+        cells = "".join(f"{mine} / {other}".ljust(12) for mine, other in counts)
+        yield f"{f'{client.split()[0]} {programs[client].version}':22}{mode:10}{requests:16}{cells}"
+    lost = ", ".join(f"{step} {ours.lost_jobs[step]} / {theirs.lost_jobs[step]}" for step in ours.lost_jobs)
+    yield f"jobs: {ours.jobs} / {theirs.jobs}; lost: {lost}"
