@@ -36,6 +36,10 @@ class Sequence:
     restarts: bool
     way_back: str
 
+    @property
+    def meets_a_ban(self):
+        return "HARD" not in self.way_out and self.way_back != "add-node"
+
     def __str__(self):
         words = ["voting"] * self.votes + [self.role, self.way_out] + ["restart"] * self.restarts + [self.way_back]
         return ",".join(words)

@@ -30,15 +30,19 @@ def test_every_sequence_brings_the_node_back(seed, sequence):
 
 @pytest.mark.long
 def test_the_same_sequences_work_on_redis(seed):
-    """Redis has no voters. Its ban always lasts a minute, so the sequences run side by side."""
+    """Redis has no voters. It can forget a node for good that is met during its ban, so only those sequences may fail.
+    That takes minutes to show, so the sequences run side by side."""
 
-    def outcome(sequence):
+    def failure_of(sequence):
         try:
             play(Redis88, sequence, random.Random(f"{seed}/{sequence}"))
-        except (AssertionError, TimeoutError) as error:
-            return f"{sequence}: {error}"
+        except AssertionError as error:
+            print(f"{sequence}: {error}")
+            return str(error)
         return ""
 
-    with ThreadPoolExecutor(8) as threads:
-        outcomes = list(threads.map(outcome, [sequence for sequence in SEQUENCES if not sequence.votes]))
-    assert list(filter(None, outcomes)) == []
+    sequences = [sequence for sequence in SEQUENCES if not sequence.votes]
+    with ThreadPoolExecutor(16) as threads:
+        failures = zip(sequences, threads.map(failure_of, sequences), strict=True)
+    failed = [(sequence, failure) for sequence, failure in failures if failure]
+    assert [each for each, failure in failed if not (each.meets_a_ban and failure.startswith("its return"))] == []
