@@ -269,13 +269,19 @@ class MigratingWorld(DurableWorld):
         if self.machine(name) is not machine or self.view(name).me.is_replica:
             raise Broken
 
-    def move_atomically(self, slot: int, source: str, target: str) -> Task:
+    def move_atomically(
+        self, slot: int, source: str, target: str, is_wanted: Callable[[], bool] = lambda: True
+    ) -> Task:
         """The I/O of CLUSTER MIGRATESLOTS, as in the node's ``migration/source.py``. The machines decide the rest."""
         yield from self._arrive(source)
         machine, slots, offer = self.machine(source), 1 << slot, None
         yield from self._arrive(target, source)
         link = Import(machine, self.machine(target))
-        if (target, slot) in self._imports or slots & (link.target.view.me.slots | link.target.view.strays):
+        if (
+            not is_wanted()
+            or (target, slot) in self._imports
+            or slots & (link.target.view.me.slots | link.target.view.strays)
+        ):
             raise Broken
         self._imports[target, slot] = link
         self._handle(self.hosts[target], Strayed(link.target.view.strays | slots))

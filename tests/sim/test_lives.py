@@ -36,6 +36,10 @@ def test_a_primary_with_an_older_disk_and_a_handshake_does_not_serve_beside_its_
     SmallLife(552200454).live()
 
 
+def test_a_node_that_is_reset_while_a_move_to_it_is_delayed_returns_to_its_shard():
+    SmallLife(711363965).live()
+
+
 @pytest.mark.parametrize("number", range(6))
 def test_a_small_life_keeps_every_guarantee(seed, number):
     print(f'To replay it: make lives ARGS="--seed {seed + number} --small --replay"')
