@@ -24,7 +24,8 @@ from .libraries import Program
 CONSTANTS: Final = [f"constant:{number}" for number in range(90)]
 PATIENCE: Final = 120
 #: What can go wrong. A short scan has missed keys without an error.
-FAILED, WRONG, CRASH, SHORT_SCAN = "failed", "wrong", "crash", "short scan"
+KINDS: Final = "failed", "wrong", "crash", "failed scan", "short scan"
+FAILED, WRONG, CRASH, FAILED_SCAN, SHORT_SCAN = KINDS
 
 
 class Habit(NamedTuple):
@@ -68,11 +69,13 @@ def one_in_each_third(keys: Sequence[str]) -> list[str]:
 
 
 class Application:
-    """One process, which gets one request at a time. If it crashes or hangs, another is started."""
+    """One process, which gets one request at a time. If it crashes, or hangs for ``patience`` seconds, another is
+    started."""
 
     _numbers = count()
 
-    def __init__(self, client: str, program: Program, habit: Habit, access: Access) -> None:
+    def __init__(self, client: str, program: Program, habit: Habit, access: Access, patience: float) -> None:
+        self._patience = patience
         self.client, self.habit, self.step = client, habit, "start"
         self.harm: list[Harm] = []
         self.requests = 0
@@ -126,18 +129,18 @@ class Application:
 
     def _read_line(self) -> str:
         """The next line, or nothing if the process has crashed or hangs."""
-        has_line = select.select([self._process.stdout], [], [], PATIENCE)[0]
+        has_line = select.select([self._process.stdout], [], [], self._patience)[0]
         line = self._process.stdout.readline().decode().strip() if has_line else ""
         if not line:
             self._note(CRASH, f"exit status {self._process.wait()}" if has_line else "it hangs")
-        elif line.startswith("-"):
-            self._note(FAILED, line[1:])
         return line
 
     def _ask(self, request: str, key: str) -> str:
         with suppress(BrokenPipeError):
             self._process.stdin.write(f"{request} {key}\n".encode())
-        return self._read_line()
+        if (reply := self._read_line()).startswith("-"):
+            self._note(FAILED_SCAN if request == "scan" else FAILED, reply[1:])
+        return reply
 
     def _scan(self) -> bool:
         reply = self._ask("scan", "constant:*")
@@ -169,11 +172,13 @@ class Applications(list[Application]):
             each.step = step
 
     def go_on(self, requests: int = 3) -> None:
-        """Wait until each has sent so many more requests."""
-        before = [(each, each.requests) for each in self]
-        with suppress(AssertionError):
-            wait_for(lambda: all(each.requests >= sent + requests for each, sent in before), 2 * PATIENCE)
-        assert not (stuck := {each.client: each.harm[-1:] for each, sent in before if each.requests == sent}), stuck
+        """Wait until each has sent so many more requests, or has come to harm, which can take a timeout each time."""
+        before = [(each, each.requests, len(each.harm)) for each in self]
+        wait_for(
+            lambda: all(each.requests >= sent + requests or len(each.harm) > harm for each, sent, harm in before),
+            2 * PATIENCE,
+            "all clients go on",
+        )
 
     def scan(self) -> None:
         """Have each scan the whole cluster."""
@@ -188,13 +193,15 @@ class Applications(list[Application]):
 
 @contextmanager
 def running(
-    programs: Mapping[str, Program], access: Access, habits: Sequence[Habit] = HABITS
+    programs: Mapping[str, Program], access: Access, habits: Sequence[Habit] = HABITS, patience: float = PATIENCE
 ) -> Iterator[Applications]:
     """Run each program with each habit that it can have. The cluster must have the ``CONSTANTS``."""
     applications = Applications()
     with ExitStack() as stack:
         for client, program in programs.items():
-            own = [Application(client, program, habit, access) for habit in habits if habit.mode in program.ways]
+            own = [
+                Application(client, program, habit, access, patience) for habit in habits if habit.mode in program.ways
+            ]
             Applications(map(stack.enter_context, own)).go_on(1)  # All at once would starve the nodes.
             applications += own
         yield applications

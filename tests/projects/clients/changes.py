@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from .applications import CRASH, FAILED, SHORT_SCAN, WRONG, Applications, Harm, running
+from .applications import CRASH, FAILED, KINDS, WRONG, Applications, Harm, running
 from .clusters import Redis, Setup, Shardkv, write_java_stores
 from .libraries import Program
 from .workers import Workers
@@ -20,6 +20,8 @@ Cluster = Shardkv | Redis
 KILL: Final = "a killed host"
 #: Seconds for which a host stays down.
 _DOWN: Final = 2
+#: A client hangs if it has not answered for this many seconds.
+_HANGS_AFTER: Final = 45
 
 
 def _restart_in_turn(cluster: Cluster, applications: Applications) -> None:
@@ -33,6 +35,7 @@ def _restart_in_turn(cluster: Cluster, applications: Applications) -> None:
 
 
 def _kill(cluster: Cluster, _: Applications) -> None:
+    cluster.spread()  # Redis cannot replace two of three primaries.
     cluster.kill_host(1)
     time.sleep(_DOWN)
     cluster.start_host(1)
@@ -68,7 +71,10 @@ def play(cluster: Cluster, programs: Mapping[str, Program], steps: Sequence[str]
     """Form a cluster, and take these steps. After each, all clients go on for a while and then scan the cluster."""
     outcome = Outcome()
     cluster.form()
-    with running(programs, cluster.access) as applications, Workers(cluster.connectors()) as workers:
+    with (
+        running(programs, cluster.access, patience=_HANGS_AFTER) as applications,
+        Workers(cluster.connectors()) as workers,
+    ):
         for step in steps:
             print(f"{time.strftime('%X')} {type(cluster).__name__}: {step}", file=sys.stderr, flush=True)
             applications.begin(step)
@@ -110,7 +116,7 @@ def faults(ours: Outcome, theirs: Outcome) -> Iterator[str]:
         if lost and step != KILL:
             yield f"{step} has lost {lost} jobs"
     for client, mode in ours.requests:
-        for kind in (FAILED, WRONG, CRASH, SHORT_SCAN):
+        for kind in KINDS:
             is_forbidden = kind in (WRONG, CRASH) or (kind, mode) == (FAILED, "default")
             is_known = any(client.startswith(name) and (mode, kind) == tuple(case) for name, *case in KNOWN_CASES)
             for planned in (True, False):
@@ -122,14 +128,13 @@ def faults(ours: Outcome, theirs: Outcome) -> Iterator[str]:
 
 def table(programs: Mapping[str, Program], ours: Outcome, theirs: Outcome) -> Iterator[str]:
     """Lines with the counts of shardkv and of Redis."""
-    kinds = FAILED, WRONG, CRASH, SHORT_SCAN
-    yield f"{'shardkv / Redis':48}{'planned work':48}{KILL}"
-    yield f"{'':22}{'mode':10}{'requests':16}" + "".join(f"{kind:12}" for kind in kinds * 2)
+    yield f"{'shardkv / Redis':48}{'planned work':60}{KILL}"
+    yield f"{'':22}{'mode':10}{'requests':16}" + "".join(f"{kind:12}" for kind in KINDS * 2)
     for client, mode in ours.requests:
         counts = [
             [each.count(client, mode, kind, planned=planned) for each in (ours, theirs)]
             for planned in (True, False)
-            for kind in kinds
+            for kind in KINDS
         ]
         requests = f"{ours.requests[client, mode]} / {theirs.requests[client, mode]}"
         cells = "".join(f"{mine} / {other}".ljust(12) for mine, other in counts)

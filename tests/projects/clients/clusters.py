@@ -229,7 +229,7 @@ class Redis:
     def _move(self, shard: int, first: int, last: int) -> None:
         def is_known(node: _RedisNode) -> bool:
             lines = parse_nodes(node("CLUSTER", "NODES").decode())
-            return any(line.id == owner and line.slots >> first & 1 for line in lines)
+            return any(line.id == owner and low <= first <= high for line in lines for low, high in line.slots)
 
         target = self._primary(shard)
         owner = target("CLUSTER", "MYID").decode()

@@ -13,6 +13,12 @@ async function countKeys(scans) {
   return keys.size;
 }
 
+// A scan asks each node that the client knows, and node-redis dials one that has left for ever.
+function withinTime(work) {
+  const late = new Promise((_, reject) => setTimeout(reject, 15000, new Error('the scan does not end')));
+  return Promise.race([work, late]);
+}
+
 async function ioredis() {
   const redisOptions = { password, ...(tls && { tls }) };
   const client = new library.Cluster(seeds, { redisOptions, ...(mode === 'replicas' && { scaleReads: 'slave' }) });
@@ -53,7 +59,7 @@ async function nodeRedis() {
   for await (const line of createInterface({ input: process.stdin })) {
     const [request, key] = line.split(' ');
     try {
-      console.log(`+${await requests[request](key)}`);
+      console.log(`+${await (request === 'scan' ? withinTime(requests.scan(key)) : requests[request](key))}`);
     } catch (error) {
       console.log(`-${error.constructor.name}: ${error.message}`.replaceAll('\n', ' '));
     }
