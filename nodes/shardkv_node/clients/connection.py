@@ -50,6 +50,7 @@ class Connection(Recipient):
         "send",
         "session",
         "sock",
+        "unacknowledged",
         "unsent",
         "unsent_at",
     )
@@ -72,6 +73,7 @@ class Connection(Recipient):
         self.held_before_input: SharedField[int] = 0
         self.ended = 0.0  #: after the end of its input: when its requests last made progress
         self.is_finishing = False  #: Its input has ended, but its client may still wait for replies.
+        self.unacknowledged = 0  #: while it is finishing: the bytes that its socket held at the last sweep
         self.follow: Callable[[int, int], None]  #: sets the events that the socket is polled for
         self.partial_request: SharedField[bytes] = b""  #: an incomplete request that the fast path has left
         self.prefetched: SharedField[bytes] = b""  #: input that an I/O thread has read; it follows ``partial_request``

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from shardkv.state.faults import contained, note_memory_error
 
+from ..platforms import unacknowledged
 from ..process.clock import stopwatch, unix_ms
 from ..process.periodic import HAS_WORK, UNTIL_WOKEN, Rest
 from .handshakes import Handshakes
@@ -234,7 +236,7 @@ class Connections:
             if session.closed:
                 continue
             self._needs_pass |= bool(connection.ended or connection.unsent)
-            if connection.ended and stopwatch() - connection.ended > self._seconds_to_linger(connection):
+            if connection.ended and self._has_lingered(connection):
                 self.drop(connection)
             elif connection.is_finishing and session.blocked is not None:
                 self._engine.observers.waiting.withdraw(session)  # A forwarded request may have blocked only now.
@@ -244,12 +246,23 @@ class Connections:
             elif connection.unsent:
                 self.watch(connection)
 
-    def _seconds_to_linger(self, connection: Connection) -> float:
-        """A client that still reads gets more time for a reply that other nodes hold up. A relay's client may have
-        given up instead, and its requests must not run long after that."""
-        may_run_late = connection.session.relay and self._has_work(connection)
-        is_patient = connection.is_finishing and not (connection.unsent or may_run_late)
-        return max(LINGER_SECONDS, self._config.shutdown_timeout if is_patient else 0)
+    def _has_lingered(self, connection: Connection) -> bool:
+        """Whether a connection without further input has made no progress for too long."""
+        if connection.is_finishing and connection.unsent:
+            with suppress(OSError):  # A socket becomes writable only when its client has taken megabytes.
+                before, connection.unacknowledged = connection.unacknowledged, unacknowledged(connection.sock)
+                connection.ended = connection.ended if before == connection.unacknowledged else stopwatch()
+        seconds = stopwatch() - connection.ended
+        return seconds > LINGER_SECONDS and (seconds > self._config.shutdown_timeout or not self._awaits(connection))
+
+    def _awaits(self, connection: Connection) -> bool:
+        """Whether a client still reads, and other nodes hold up its reply. A primary that has exited will not answer.
+        A relay's client may have given up, and its requests must not run long after that."""
+        if not connection.is_finishing or connection.unsent:
+            return False
+        if not self._has_work(connection):
+            return True
+        return not connection.session.relay and self._engine.sharding.reaches_all_primaries
 
     def _next_to_sweep(self) -> list[Connection]:
         """The next tenth of the connections: checking ten thousand at once would delay requests."""

@@ -11,7 +11,7 @@ from posix.unistd cimport close, read
 
 from .system cimport (
     EPOLLET, EPOLLIN, EPOLLRDHUP, EPOLL_CLOEXEC, EPOLL_CTL_ADD, EPOLL_CTL_DEL, EPOLL_CTL_MOD, MSG_DONTWAIT,
-    MSG_NOSIGNAL, SHUT_RDWR, epoll_create1, epoll_ctl, epoll_event, epoll_wait, recv, send, shutdown,
+    MSG_NOSIGNAL, SHUT_RDWR, epoll_create1, epoll_ctl, epoll_event, epoll_wait, ioctl, recv, send, shutdown,
 )
 
 import os
@@ -25,6 +25,9 @@ cdef extern from "<sys/epoll.h>" nogil:
 cdef extern from "<sys/socket.h>" nogil:
     const int SHUT_WR
     int getsockopt(int fd, int level, int name, void *value, unsigned int *size)
+
+cdef extern from "<sys/ioctl.h>" nogil:
+    const unsigned long TIOCOUTQ
 
 cdef extern from "<netinet/tcp.h>" nogil:
     struct tcp_info:
@@ -53,6 +56,8 @@ cdef struct Pair:
     End client, front
     bint closed
     bint in_flight  #: The front's host may not have acknowledged all that was sent to it.
+    bint draining  #: The front has closed, and the client's host has yet to acknowledge some replies.
+    int undelivered  #: The bytes of those replies at the last ``close_dead``.
     Pair *before
     Pair *after
 
@@ -68,6 +73,18 @@ cdef ssize_t send_some(End *target, const char *data, size_t size) noexcept nogi
     """Send without waiting. Return the number of bytes that the socket has accepted, or -1."""
     cdef ssize_t sent = send(target.fd, data, size, MSG_DONTWAIT | MSG_NOSIGNAL)
     return 0 if sent < 0 and errno == EAGAIN else sent
+
+
+cdef int unacknowledged(End *end) noexcept nogil:
+    cdef int size
+    return 0 if ioctl(end.fd, TIOCOUTQ, &size) else size
+
+
+cdef bint is_drained(Pair *pair) noexcept nogil:
+    """Whether the client has all replies, or has taken none since the last call."""
+    cdef int before = pair.undelivered
+    pair.undelivered = unacknowledged(&pair.client)
+    return pair.undelivered in (0, before)
 
 
 cdef bint is_dead(Pair *pair, unsigned int patience_ms) noexcept nogil:
@@ -123,7 +140,7 @@ cdef class ThreadPipes:
         return self.released.get()  # The thread never waits for anything but its orders and the GIL.
 
     def close_dead(self, double patience):
-        """Close the pairs whose front has acknowledged nothing for ``patience`` seconds."""
+        """Close the pairs whose front has acknowledged nothing for ``patience`` seconds, and those that are done."""
         os.write(self.mailbox, struct.pack("ii", DEAD, int(min(patience, 3600) * 1000)))
 
     def run(self):
@@ -156,7 +173,7 @@ cdef class ThreadPipes:
                 following = self.pairs
                 while following != NULL:
                     pair, following = following, following.after
-                    if is_dead(pair, fds[2 * i + 1]):
+                    if is_drained(pair) if pair.draining else is_dead(pair, fds[2 * i + 1]):
                         self.close_pair(pair)
 
     cdef void release_pairs(self) noexcept with gil:
@@ -212,7 +229,7 @@ cdef class ThreadPipes:
 
     cdef void handle(self, End *end, unsigned int events) noexcept nogil:
         cdef Pair *pair = end.pair
-        if pair.closed:
+        if pair.closed or pair.draining:
             return
         pair.in_flight = True
         end.hung_up |= events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR) != 0
@@ -220,8 +237,14 @@ cdef class ThreadPipes:
         if not pair.client.ended and not self.copy(&pair.client, &pair.front):
             pair.client.ended = True
             shutdown(pair.front.fd, SHUT_WR)
-        if not self.copy(&pair.front, &pair.client):
+        if self.copy(&pair.front, &pair.client):
+            return
+        if pair.client.ended or not unacknowledged(&pair.client):
             self.close_pair(pair)
+        else:  # A request that arrives at a closed socket resets the connection, and the replies are discarded.
+            pair.draining = True
+            shutdown(pair.client.fd, SHUT_WR)
+            shutdown(pair.front.fd, SHUT_RDWR)
 
     cdef bint copy(self, End *source, End *target) noexcept nogil:
         """Copy as much as is possible without waiting. Return False at the end of input, or after an error."""

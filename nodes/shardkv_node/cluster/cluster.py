@@ -472,7 +472,7 @@ class ClusterNode:
         if view.assigned:
             sharding.former_view = None
         elif len(view.nodes) == 1 and before.assigned and not before.me.slots:
-            sharding.former_view = before
+            sharding.former_view, sharding.has_former_clients = before, False
 
     def _begin_demotion(self) -> None:
         """Stop the writes that routing does not redirect. ``Follow`` waits for nodes.conf, and would discard them."""

@@ -1,7 +1,8 @@
 """Copies bytes both ways between pairs of sockets. ``clients/relay_thread.pyx`` does the same in a thread.
 
 Each direction holds at most one piece: while the receiver does not take it, nothing more is read from the sender. When
-a client closes its sending side, so does the relay towards the front; when the front has closed, the pair is done.
+a client closes its sending side, so does the relay towards the front; when the front has closed and the client has all
+replies, the pair is done.
 
 A relay cannot tell where a request ends, since the bytes may be encrypted. So it *finishes* a pair by reading no more
 from the client, and closing its own sending side. The front then answers the requests that it has got whole, withdraws
@@ -49,6 +50,7 @@ class _Pair:
     front: socket.socket
     replies: bytearray  #: These have been read from the front, and not yet sent to the client.
     scope: trio.CancelScope = field(default_factory=trio.CancelScope)
+    is_patient: bool = True  #: While the pair is finished, a front that sends nothing does not end it.
 
 
 class TaskPipes:
@@ -66,10 +68,10 @@ class TaskPipes:
         """See Pipes."""
         self._start(_relay, client, front, b"")
 
-    def finish(self, client: int, front: int, replies: bytes, seconds: float) -> None:
+    def finish(self, client: int, front: int, replies: bytes, seconds: float, *, is_patient: bool) -> None:
         """Take over a released pair, and close it between two requests, but after ``seconds`` at the latest."""
         pair = self._start(_finish, client, front, replies)
-        pair.scope.relative_deadline = seconds
+        pair.scope.relative_deadline, pair.is_patient = seconds, is_patient
         _end_output(pair.front)
 
     def _start(self, work: Callable[[_Pair], Awaitable[None]], client: int, front: int, replies: bytes) -> _Pair:
@@ -112,30 +114,35 @@ async def _relay(pair: _Pair) -> None:
             requests = pair.client, pair.front, bytearray()
             start_task(nursery, "Relaying requests", _copy, *requests, afterwards=partial(_end_output, pair.front))
             await _copy(pair.front, pair.client, pair.replies)
-            pair.scope.cancel()
+            nursery.cancel_scope.cancel()
+        await _deliver_rest(pair)
 
 
 async def _finish(pair: _Pair) -> None:
-    """Closing a socket with unread input resets it, and discards its output. So the client must have that first."""
     with pair.scope:
-        async with trio.open_nursery() as nursery:
-            start_task(nursery, "Watching a relayed client", _until_stalled, pair.client, afterwards=pair.scope.cancel)
-            await _copy(pair.front, pair.client, pair.replies)
-            await trio.lowlevel.checkpoint_if_cancelled()
-            _end_output(pair.client)
-            with suppress(OSError):
-                while unacknowledged(pair.client) and not has_hung_up(pair.client):  # noqa: ASYNC110  # no event
-                    await trio.sleep(_LOOK_SECONDS)
-            pair.scope.cancel()
+        await _deliver_rest(pair)
 
 
-async def _until_stalled(client: socket.socket) -> None:
-    """Return when a client has taken none of its waiting output for a while."""
+async def _deliver_rest(pair: _Pair) -> None:
+    """Closing a socket with unread input resets it, and discards its output. So the client must have that first."""
+    async with trio.open_nursery() as nursery:
+        start_task(nursery, "Watching a relayed client", _until_stalled, pair, afterwards=pair.scope.cancel)
+        await _copy(pair.front, pair.client, pair.replies)
+        await trio.lowlevel.checkpoint_if_cancelled()
+        _end_output(pair.client)
+        with suppress(OSError):
+            while unacknowledged(pair.client) and not has_hung_up(pair.client):  # noqa: ASYNC110  # no event
+                await trio.sleep(_LOOK_SECONDS)
+        pair.scope.cancel()
+
+
+async def _until_stalled(pair: _Pair) -> None:
+    """Return when a client has taken no output for a while."""
     before, since = 0, trio.current_time()
     with suppress(OSError):
         while trio.current_time() < since + LINGER_SECONDS:
             await trio.sleep(10 * _LOOK_SECONDS)
-            if (waiting := unacknowledged(client)) != before or not waiting:
+            if (waiting := unacknowledged(pair.client)) != before or (pair.is_patient and not waiting):
                 before, since = waiting, trio.current_time()
 
 

@@ -193,7 +193,8 @@ class EndpointPort:
             self._close_sessions(lambda session: session.mode is Mode.ENDPOINT, close)
             self._relay_keys.clear()
         if self._remote_front is not None:
-            self._relays.end_relayed(LINGER_SECONDS if _is_healthy(view, self._remote_front.id) else 0.0)
+            seconds = max(LINGER_SECONDS, self._config.shutdown_timeout)
+            self._relays.end_relayed(seconds if _is_healthy(view, self._remote_front.id) else 0.0, is_patient=False)
         self.is_front, self._remote_front = is_front, remote
         where = "this node" if is_front else "no node for now" if remote is None else remote.address
         self._log("notice", f"Connections to the endpoint port go to {where}.")

@@ -137,14 +137,15 @@ class Relays:
         """Whether a connection that is being closed waits for its last replies."""
         return bool(self._finishing)
 
-    def end_relayed(self, seconds: float) -> None:
+    def end_relayed(self, seconds: float, *, is_patient: bool = True) -> None:
         """Close the relayed connections. They get so many seconds for the replies to the requests that have been passed
-        on. Without any, those that are being closed already wait no longer."""
+        on. Without any, those that are being closed already wait no longer. ``is_patient``: they also wait for a silent
+        front."""
         released = [] if seconds else self._finishing.release()
         released += () if self._pipes is None else self._pipes.release()
         for client, upstream, replies in released:
             if seconds:
-                self._finishing.finish(client, upstream, replies, seconds)
+                self._finishing.finish(client, upstream, replies, seconds, is_patient=is_patient)
             else:
                 close_pair(socket.socket(fileno=client), socket.socket(fileno=upstream))
         self._reactor.yield_soon()

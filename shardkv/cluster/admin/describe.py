@@ -131,6 +131,13 @@ def slots_reply(
     return [[start, end, *nodes[node]] for start, end, node in runs]
 
 
+def former_slots_reply(view: ClusterView, settings: Settings, tls: bool) -> list[Reply]:
+    """CLUSTER SLOTS of the cluster from which this node was removed, with all other nodes that had not failed."""
+    # Only the offset 0 hides a replica, and this node no longer learns any offset.
+    seen = {node: Liveness(connected=True, offset=1) for node in view.nodes if node != view.myself}
+    return slots_reply(view, seen, settings, tls)
+
+
 def listed_replicas(view: ClusterView, seen: Seen, *, keeps_last: bool = False) -> list[tuple[NodeId, Node]]:
     """The replicas that CLUSTER SLOTS lists, each after its primary's ID.
 

@@ -95,6 +95,9 @@ def cluster_nodes(ctx: Context) -> Reply:
 )
 def cluster_slots(ctx: Context) -> Reply:
     """Returns the mapping of slots to nodes."""
+    if (former := ctx.sharding.former_view) is not None and ctx.sharding.has_former_clients:
+        # A redirected client reads the map again, perhaps here. node-redis never recovers from an empty one.
+        return describe.former_slots_reply(former, cluster_port(ctx).machine.settings, ctx.session.secure)
     return _slot_map(ctx, slot_maps.SLOTS if ctx.session.library_name else slot_maps.SLOTS_FOR_UNNAMED)
 
 

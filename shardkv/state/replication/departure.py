@@ -60,7 +60,7 @@ class Departure:
         self._used_at = now if self._redirections > before else max(self._used_at, max(used, default=0))
         is_in_use = now < self._used_at + QUIET_MS
         if is_in_use:
-            self._announce(is_stopping=True)
+            self.announce()
         return is_in_use
 
     def _uses(self, session: Session) -> bool:
@@ -90,6 +90,10 @@ class Departure:
         if primary is not None and not primary.connected:
             return True
         return cluster.view.state != "ok" and self._sharding.former_view is None
+
+    def announce(self) -> None:
+        """Have all nodes take this one off their slot maps, and its primary hand over to another replica."""
+        self._announce(is_stopping=True)
 
     def cancel(self) -> None:
         """The node keeps running, so its clients may return."""

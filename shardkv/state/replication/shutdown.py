@@ -246,7 +246,12 @@ class Stopping:
     def _begin_finishing(self, request: _Request) -> bool:
         self._report_replicas()
         self._order, self._after_replies = None, replace(request, since=self._time.now)
-        return self._finish(request)
+        if self._finish(request):
+            return True
+        if self._downstream.primary.replicas:  # Nothing would wait until they have further writes.
+            self._readiness.pause(FOREVER, True, Reason.SHUTDOWN)
+        self._departure.announce()
+        return False
 
     def _finish(self, request: _Request) -> bool:
         """Shut down, unless replies are on their way and there is time left. Raises OSError."""

@@ -180,6 +180,7 @@ class Routes:
         cluster = self._sharding.cluster
         database = session.db
         if (former := self._sharding.former_view) is not None and (owner := former.owner_of(slots[0])) and owner.ip:
+            self._sharding.has_former_clients = True
             return redirect("MOVED", slots[0], owner, cluster.machine.settings, session.secure)
 
         def missing(key: bytes) -> bool:

@@ -51,6 +51,7 @@ class Sharding:
         self.cluster: ClusterPort | None = None
         #: the cluster from which this node was removed, until it joins one or gets slots
         self.former_view: ClusterView | None = None
+        self.has_former_clients = False  #: it has redirected a client to that cluster
         self.forwarder: ForwarderPort | None = None
         self.transactions: TransactionsPort | None = None
         #: blocks the client of a script that has strayed, and finishes that as a transaction
@@ -110,6 +111,14 @@ class Sharding:
     def routes(self, session: Session) -> bool:
         """Whether a client's requests may have to be redirected or postponed."""
         return self.routing and (self.cluster is None or not self.stands_alone(session))
+
+    @property
+    def reaches_all_primaries(self) -> bool:
+        """Whether the bus is connected to all other nodes that have slots."""
+        if self.cluster is None:
+            return True
+        seen, view = self.cluster.machine.liveness(), self.cluster.machine.view
+        return all(each.connected for node, each in seen.items() if view.nodes[node].slots)
 
     def inherit(self, packed: bytes | None) -> None:
         """A primary's stream, a snapshot or the AOF sets ``slot_state``. Raises Malformed."""

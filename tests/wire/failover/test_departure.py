@@ -255,9 +255,11 @@ def test_it_stops_waiting_when_the_cluster_is_down(pair) -> None:
 def test_a_removed_node_redirects_too(pair) -> None:
     primary, replica = pair
     assert run_admin("remove-node", place(primary), place(replica), "--yes", "--allow-data-loss").returncode == 0
+    assert ask(replica, "CLUSTER", "SLOTS") == []
     with in_use(replica), replica.client() as client:
         stop_until_it_waits(replica)
         assert is_moved(moved := client("GET", "count"))
+        assert client("CLUSTER", "SLOTS") == ask(primary, "CLUSTER", "SLOTS")
         assert client("EVAL", "return redis.call('INCR', 'count')", 0) == moved
 
 

@@ -12,6 +12,7 @@ from contextlib import suppress
 
 import pytest
 
+from shardkv.cluster.clients.front import FRONT_SLOT
 from tests.support.any_cluster import any_cluster, ask
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
@@ -21,7 +22,7 @@ pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
 LARGE = b"j" * 30_000_000
 #: The first slot belongs to the front, and the second to the other shard.
-NEAR, FAR = "{b}jobs", "{a}jobs"
+NEAR, FAR = "{a}jobs", "{b}jobs"
 _PATIENCE = (
     "from shardkv_node.clients import connections as c, late_closes as l; "
     "from shardkv_node.cluster import last_messages as m; "
@@ -85,7 +86,7 @@ WAYS: dict[str, Callable[[Node, Node], tuple[Node, int]]] = {
 )
 def test_a_taken_job_arrives_and_a_blocked_worker_is_withdrawn(way, kind, durability) -> None:
     with any_cluster(kind, 2, 1, durability=durability) as cluster:
-        front, other = cluster.owner_of(0), cluster.owner_of(16383)
+        front, other = cluster.owner_of(FRONT_SLOT), cluster.owner_of(0)
         node, port = WAYS[way](front, cluster.replica_of(front))
         with connect(node, port) as taking, connect(node, port) as near, connect(node, port) as far:
             ask(other, "RPUSH", FAR + "large", LARGE)
@@ -131,6 +132,71 @@ def test_a_frozen_primary_holds_a_relay_only_until(end) -> None:
                 relay.signal(signal.SIGTERM)
             assert relay.process.wait(60) == 0
         front.resume()
+
+
+@pytest.mark.parametrize("kind", [Patient, PatientAndPure])
+def test_a_relay_delivers_the_last_reply_of_a_front_that_has_exited(kind) -> None:
+    job = LARGE[:500_000]  # It fits into the relay's socket, so the front does not wait for the client.
+    with any_cluster(kind, 1, 1, cluster_replica_no_failover="yes") as cluster:
+        (front,) = cluster.primaries
+        ask(front, "RPUSH", NEAR, job)
+        with connect(cluster.replica_of(front)) as client:
+            client.send("LPOP", NEAR)
+            assert client.pending(60)
+            front.signal(signal.SIGTERM)
+            assert front.process.wait(60) == 0
+            client.send("PING")
+            assert client.read() == job
+
+
+def test_a_relay_leaves_a_frozen_front_that_was_replaced() -> None:
+    with any_cluster(EndpointNode, 1, 1) as cluster:
+        (front,) = cluster.primaries
+        with connect(relay := cluster.replica_of(front)) as client:
+            front.pause()
+            ask(relay, "CLUSTER", "FAILOVER", "TAKEOVER")
+            assert client.hung_up(60)
+        front.resume()
+
+
+def test_a_primary_hands_over_to_no_replica_that_has_closed_its_ports() -> None:
+    with any_cluster(Patient, 1, 2) as cluster:
+        (front,) = cluster.primaries
+        stopping, other = (node for node in cluster.nodes if node is not front)
+        with connect(stopping) as client:
+            client.must("RPUSH", NEAR, LARGE)
+            client.send("LPOP", NEAR)
+            assert client.pending(60)
+            stop_until_it_refuses(stopping)
+            wait_for(lambda: b"slave,fail" in ask(front, "CLUSTER", "NODES"), 60)
+            front.signal(signal.SIGTERM)
+            assert front.process.wait(60) == 0
+            assert ask(other, "ROLE")[0] == b"master"
+
+
+def test_a_write_behind_shutdown_is_not_acknowledged() -> None:
+    with any_cluster(Patient, 1, 1) as cluster:
+        (front,) = cluster.primaries
+        with front.client() as operator, front.client() as writer:
+            operator.must("SET", "k", 1)
+            operator.must("WAIT", 1, 0)
+            writer.must("PING")
+            operator.send("SHUTDOWN")
+            wait_for(lambda: "User requested shutdown" in front.log, 60)
+            with pytest.raises(ConnectionError):
+                writer("SET", "k", 2)
+        assert front.process.wait(60) == 0
+
+
+def test_a_front_does_not_wait_for_a_shard_that_has_exited() -> None:
+    with any_cluster(EndpointNode, 2) as cluster:
+        front, other = cluster.owner_of(FRONT_SLOT), cluster.owner_of(0)
+        with connect(front) as client:
+            other.kill()
+            client.send("MSET", NEAR, 1, FAR, 1)
+            wait_for(lambda: client.pending() or b"cmd=mset" in ask(front, "CLIENT", "LIST"), 60)
+            front.signal(signal.SIGTERM)
+            assert front.process.wait(60) == 0
 
 
 def test_a_failed_snapshot_opens_the_ports_again_after_the_last_replies() -> None:
