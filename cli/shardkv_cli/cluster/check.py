@@ -61,10 +61,10 @@ def examine(seen: Survey) -> list[Finding]:
 
 
 def coverage(seen: Survey) -> Iterator[Finding]:
-    """Slots with no owner or several. For an unreachable node, the first node's view is used."""
+    """Slots with no owner or several. For a node that is unreachable or was reset, the first node's view is used."""
     owners: dict[int, list[NodeReport]] = {}
     for node in seen.nodes:
-        line = node.own or node.line
+        line = node.line if node.own is None or was_reset(seen, node) else node.own
         for first, last in line.slots:
             for slot in range(first, last + 1):
                 owners.setdefault(slot, []).append(node)

@@ -51,7 +51,7 @@ class Companion:
     folder: Path
     keep: bool
     as_json: bool
-    joined: Callable[[], None]  #: called when the nodes are members, or a keeper goes on trying
+    joined: Callable[[str], None]  #: called when the nodes are members, or a keeper goes on trying
 
     async def go_along(self, launcher: Launcher) -> None:
         """Runs until the nodes are stopped."""
@@ -61,7 +61,7 @@ class Companion:
             nursery.cancel_scope.cancel()
 
     async def _work(self, launcher: Launcher) -> None:
-        await launcher.wait_ready()
+        problem = await launcher.wait_ready()
         own = launcher.answering
         keeper = self.keeper_of(own if self.seed is None else [self.seed, *own], lambda: launcher.answering)
         try:
@@ -71,7 +71,7 @@ class Companion:
             if self.gather is not None or not self.keep:
                 launcher.fail(failure.message)
                 return
-        self.joined()
+        self.joined(problem)
         if self.keep:
             if not self.as_json:
                 launcher.say(how_to_reach(own[0]))

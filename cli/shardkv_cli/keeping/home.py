@@ -8,6 +8,7 @@ import secrets
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import count, takewhile
+from math import ceil, floor
 from pathlib import Path
 from typing import Final
 
@@ -81,7 +82,8 @@ def default_counts(folder: Path, port: int, shards: int | None, replicas: int | 
     if replicas is None:
         replicas = 2 if shards == 1 else 1
         if owners:
-            replicas = min(replicas, sum(node.primary is not None for node in nodes) // owners)
+            average = sum(node.primary is not None for node in nodes) / owners  # A failed primary is no replica yet.
+            replicas = min(replicas, ceil(average) if shards > owners else floor(average))
     return shards, replicas
 
 

@@ -148,7 +148,7 @@ def up(
             if seed is None:
                 shared_options.share(plan.folder, homes, shared, kept, shape.replicas if is_new else replicas)
 
-        def launch(joined: Callable[[], None] = lambda: None) -> int:
+        def launch(joined: Callable[[str], None] = lambda _: None) -> int:
             gathering = partial(gather, shape=shape, patience=wait, access=access) if hosts > 1 else None
             companion = Companion(keeper_of, gathering, seed, home.plan.folder, keeping.on, as_json, joined)
             return start(home.plan, as_json, prepare, companion.go_along)

@@ -14,14 +14,15 @@ from typing import Final, NoReturn
 from ..exits import PROBLEM, Failure
 
 LAUNCH_LOG: Final = "launch.log"
-#: What the launcher sends when its nodes are ready. Anything else is the reason why they are not.
+#: What the launcher sends when its nodes are ready. A reason follows if some are not, while the others run. Any other
+#: line is the reason why the launcher ends.
 _READY: Final = "ready"
 
 
-def detach(folder: Path, launch: Callable[[Callable[[], None]], int]) -> None:
+def detach(folder: Path, launch: Callable[[Callable[[str], None]], int]) -> None:
     """Run ``launch`` in a session of its own, with its output in the folder. Returns when it has called its argument.
 
-    Raises Failure if it ends before that. Ctrl-C ends it too.
+    Raises Failure if it ends before that, or passes the reason why a node is not ready. Ctrl-C ends it too.
     """
     try:
         folder.mkdir(parents=True, exist_ok=True)
@@ -43,12 +44,14 @@ def detach(folder: Path, launch: Callable[[Callable[[], None]], int]) -> None:
             os.kill(launcher, signal.SIGTERM)
             os.waitpid(launcher, 0)
             raise
+    if report.startswith(f"{_READY} "):
+        raise Failure(f"{report.removeprefix(f'{_READY} ')} (the other nodes keep running)")
     if report != _READY:
         os.waitpid(launcher, 0)
         raise Failure(report or f"the launcher has ended; see {folder / LAUNCH_LOG}")
 
 
-def _run_launcher(launch: Callable[[Callable[[], None]], int], log: int, reports: int) -> NoReturn:
+def _run_launcher(launch: Callable[[Callable[[str], None]], int], log: int, reports: int) -> NoReturn:
     def report(line: str) -> None:
         with suppress(BrokenPipeError):  # the command has returned
             os.write(reports, f"{line}\n".encode(errors="replace"))
@@ -58,7 +61,7 @@ def _run_launcher(launch: Callable[[Callable[[], None]], int], log: int, reports
         os.setsid()
         for standard, source in enumerate((os.open(os.devnull, os.O_RDONLY), log, log)):
             os.dup2(source, standard)
-        code = launch(lambda: report(_READY))
+        code = launch(lambda problem: report(f"{_READY} {problem}"))
     except Failure as failure:
         failure.show()
         report(failure.message)

@@ -229,9 +229,8 @@ def plan_for_folder(
     return plan, remarks
 
 
-async def _when_ready(then: Callable[[], None], launcher: Launcher) -> None:
-    await launcher.wait_ready()
-    then()
+async def _when_ready(then: Callable[[str], None], launcher: Launcher) -> None:
+    then(await launcher.wait_ready())
 
 
 def start(

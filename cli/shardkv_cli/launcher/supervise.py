@@ -53,7 +53,9 @@ class Launcher:
         self._record = record
         self._board = Board(self.nodes, as_json)
         self._processes: dict[int, trio.Process] = {}
+        self._answered: set[int] = set()  #: These nodes have answered, perhaps while they were loading.
         self._ready: set[int] = set()
+        self._unloaded: dict[int, str] = {}  #: why each of these nodes has ended before it was ready
         self._all_ready = trio.Event()
         self._stop = trio.Event()
         self._unrecorded = False
@@ -79,9 +81,10 @@ class Launcher:
                     process.kill()
         return PROBLEM if self.failure is not None else OK
 
-    async def wait_ready(self) -> None:
-        """Returns once every node has answered."""
+    async def wait_ready(self) -> str:
+        """Returns once every node is ready, or has ended while it loaded. The result then says why it has ended."""
         await self._all_ready.wait()
+        return next(iter(self._unloaded.values()), "")
 
     @property
     def answering(self) -> list[Address]:
@@ -155,12 +158,15 @@ class Launcher:
                 code, how = PROBLEM, f"no process: {error.strerror}"
             if self._stop.is_set() or (code == 0 and node.port in self._ready):
                 break
-            if node.port not in self._ready:
+            if node.port not in self._answered:
                 self._abort_start(node, last_line(spec.home, log_before) or f"it ended ({how})")
                 return
             wait = backoff.crashed(trio.current_time())
             reason = last_line(spec.home, log_before) if node.state == "starting" else ""
             self._report(node, "crashed", f"{how}, next start in {wait:g} s{reason and f': {reason}'}")
+            if node.port not in self._ready:
+                self._unloaded[node.port] = f"the node on port {node.port} cannot be started: {reason or how}"
+                self._note_start()
             node.restarts += 1
             with trio.move_on_after(wait):
                 await self._stop.wait()
@@ -198,12 +204,24 @@ class Launcher:
         """Wait until the node answers and has loaded its data, and report that."""
         while True:
             await trio.sleep(PROBE_SECONDS)
-            if await _answers(spec) and not _is_starting(spec):
-                break
+            if await _answers(spec):
+                self._answered.add(node.port)
+                if not _is_starting(spec):
+                    break
         self._ready.add(node.port)
+        self._unloaded.pop(node.port, None)
         self._report(node, "ready")
-        if not node.restarts and len(self._ready) == len(self.nodes):
-            self._all_ready.set()
+        self._note_start()
+
+    def _note_start(self) -> None:
+        """The start is over when each node is ready or has failed to load. Those that are ready keep running."""
+        if self._all_ready.is_set() or len(self._ready) + len(self._unloaded) < len(self.nodes):
+            return
+        if not self.answering and self._unloaded:
+            self.fail(next(iter(self._unloaded.values())))
+            return
+        self._all_ready.set()
+        if not self._unloaded:
             self._board.say(f"All {len(self.nodes)} node(s) answer.")
 
     def _abort_start(self, node: NodeStatus, reason: str) -> None:

@@ -64,16 +64,15 @@ class Retention:
 
     def before_reset(self, snapshots: list[Path], aof: list[Path]) -> None:
         """CLUSTER RESET is about to delete these files. Even those of a node without keys may have some, for example a
-        snapshot that it has never loaded."""
+        snapshot that it has never loaded, or an AOF that ends with FLUSHALL."""
         engine, cluster = self._engine, self._engine.sharding.cluster
         assert cluster is not None
         view, is_aof_current = cluster.machine.view, bool(self._append_only.current_files())
         has_keys = any(database.size for database in engine.keys.databases.opened)
-        files = snapshots if is_aof_current and not has_keys else snapshots + aof
         unsaved = 0 if is_aof_current else engine.keys.databases.changes - engine.readiness.snapshots.saved_changes
         is_surplus = not has_keys or (engine.replication.linked and not view.my_shard_primary.failing)
         shard = view.me.shard_id if is_surplus else ""
-        self._replaced.keep(files, clock.unix_ms() / 1000, unsaved, surplus_of=shard, action="reset")
+        self._replaced.keep(snapshots + aof, clock.unix_ms() / 1000, unsaved, surplus_of=shard, action="reset")
         self._has_kept.set()
 
     def _is_contained_in(self, remarks: Mapping[bytes, bytes]) -> bool:

@@ -86,6 +86,8 @@ def test_a_second_up_keeps_the_shape_and_shows_why_a_node_cannot_load_its_aof(fo
     failed = up()
     assert (failed.returncode, "Bad file format" in failed.stderr) == (1, True), failed.stderr
     assert f"port {port}: ready" not in (folder / "cluster/launch.log").read_text()
+    with Client("127.0.0.1", port + 1) as other:
+        assert other("AUTH", "secret") == "OK"
 
 
 def test_up_reports_a_node_that_cannot_start_and_leaves_nothing_running(folder: Path) -> None:

@@ -95,6 +95,15 @@ def test_no_file_brings_the_keys_back_and_the_old_ones_are_kept(cluster_nodes, s
         assert ask(start_node(preload_file=source), "GET", "k") == b"old"
 
 
+def test_the_aof_of_a_node_that_was_flushed_is_kept(cluster_nodes):
+    [node] = cluster_nodes(1, appendonly="yes")
+    ask(node, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    wait_for(lambda: ask(node, "SET", "precious", 1), 60)
+    assert (ask(node, "FLUSHALL"), ask(node, "CLUSTER", "RESET")) == ("OK", "OK")
+    [aof] = node.folder.glob("replaced-data/*/*.incr.aof")
+    assert b"precious" in aof.read_bytes()
+
+
 def test_a_primary_loses_its_old_snapshot_and_logs_its_next_write_at_once(cluster_nodes):
     [node] = cluster_nodes(1, appendonly="yes", appendfsync="always", rdb_key_save_delay=100_000)
     for name in ("old", "new"):

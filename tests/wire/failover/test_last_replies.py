@@ -137,8 +137,9 @@ def test_a_frozen_primary_holds_a_relay_only_until(end) -> None:
 @pytest.mark.parametrize("kind", [Patient, PatientAndPure])
 def test_a_relay_delivers_the_last_reply_of_a_front_that_has_exited(kind) -> None:
     job = LARGE[:500_000]  # It fits into the relay's socket, so the front does not wait for the client.
-    with any_cluster(kind, 1, 1, cluster_replica_no_failover="yes") as cluster:
+    with any_cluster(kind, 1, 1) as cluster:
         (front,) = cluster.primaries
+        ask(front, "CONFIG", "SET", "shutdown-on-sigterm", "default")
         ask(front, "RPUSH", NEAR, job)
         with connect(cluster.replica_of(front)) as client:
             client.send("LPOP", NEAR)
@@ -170,8 +171,9 @@ def test_a_primary_hands_over_to_no_replica_that_has_closed_its_ports() -> None:
             stop_until_it_refuses(stopping)
             wait_for(lambda: b"slave,fail" in ask(front, "CLUSTER", "NODES"), 60)
             front.signal(signal.SIGTERM)
-            assert front.process.wait(60) == 0
-            assert ask(other, "ROLE")[0] == b"master"
+            wait_for(lambda: ask(other, "ROLE")[0] == b"master", 60)
+            assert client.read() == LARGE
+        assert (stopping.process.wait(60), front.process.wait(60)) == (0, 0)
 
 
 def test_a_write_behind_shutdown_is_not_acknowledged() -> None:

@@ -64,7 +64,7 @@ def fail_over(cluster: Monitored, host: LaunchedHost) -> None:
 
 
 def upgrade(cluster: Monitored, applications: Applications) -> None:
-    """A node of 0.10.0 does not wait for clients, so the operator moves the primaries first, as upgrading.md says. A
+    """A node of 0.10.0 does not wait for clients, so the operator moves the primaries first, as the manual says. A
     client that reads from such a replica has to dial it until it is back, as Lettuce does. A primary of 0.10.0 can
     also disconnect a client when it steps down, and only node-redis does not repeat its requests then."""
     applications.slots.patience = PATIENCE
