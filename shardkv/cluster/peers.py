@@ -266,6 +266,8 @@ class Peer:
     """Until this time, a link that uses the peer's ID must have proven the password (``admission.py``)."""
     is_rolled_back: bool = False
     """The peer is ignored, because it has forgotten that it leads its shard (``rollbacks.py``)."""
+    released: tuple[int, int] = (-1, 0)
+    """A config epoch, and the slots that the peer claims under it although it has given them away (``rollbacks.py``)."""
     orphaned_at: float = 0.0
     """Since when the peer has been a primary without a working replica (``replica_migration.py``)."""
     copy_id: str = ""

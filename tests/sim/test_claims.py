@@ -155,3 +155,25 @@ def test_a_successor_has_the_slots_of_a_claim_that_only_the_stream_has_brought(p
     pairs.until(lambda: pairs.view("n3").me.is_primary, 20, "the replica is elected")
     assert pairs.view("n3").holder(slot) == pairs.id("n1" if is_outdated else "n3")
     assert pairs.view("n3").me.config_epoch > epoch
+
+
+def test_an_older_disk_does_not_take_a_slot_again_that_has_returned_since(cluster: Cluster) -> None:
+    slot = slots_of(cluster.view("n0").me.slots)[0]
+
+    def take(target: str, source: str) -> None:
+        assert cluster.order(target, SetSlotImporting(slot, cluster.id(source))) == OK
+        assert cluster.order(target, SetSlotNode(slot, cluster.id(target), keys=0)) == OK
+
+    take("n1", "n0")
+    older = cluster.view("n1")
+    assert older.taken
+    cluster.until(cluster.agreed, 30, "n1 has the slot")
+    cluster.wait(5)
+    take("n0", "n1")
+    cluster.until(cluster.agreed, 30, "n0 has it again")
+    cluster.wait(5)
+    cluster.crash("n1")
+    cluster.hosts["n1"].disk = older
+    cluster.restart("n1")
+    cluster.wait(10)
+    assert {cluster.view(name).owners[slot] for name in cluster.hosts} == {cluster.id("n0")}

@@ -40,6 +40,18 @@ def test_a_node_that_is_reset_while_a_move_to_it_is_delayed_returns_to_its_shard
     SmallLife(711363965).live()
 
 
+def test_a_primary_does_not_serve_a_slot_that_only_its_older_disk_has_taken():
+    SmallLife(776788002).live()
+
+
+def test_a_dial_that_hangs_is_given_up_although_gossip_shows_that_the_peer_runs():
+    MixedLife(776788840).live()
+
+
+def test_a_forced_successor_loses_only_the_writes_to_slots_that_it_takes_back():
+    SmallLife(971980561).live()
+
+
 @pytest.mark.parametrize("number", range(6))
 def test_a_small_life_keeps_every_guarantee(seed, number):
     print(f'To replay it: make lives ARGS="--seed {seed + number} --small --replay"')

@@ -225,6 +225,9 @@ class Update:
     uncertain: bytes = b""
     """Those of the slots that no other shard should give up for this claim (``slot_claims.py``)."""
     leader: Leader | None = None
+    released: bytes = b""
+    """The slots that the receiver claims, but has given away since (``rollbacks.py``). Versions before 0.12.0 do not
+    send it."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -171,8 +171,11 @@ def _expects_lease_requests(core: Core, peer: Peer) -> bool:
 
 
 def _check_link(core: Core, peer: Peer, timeout: float) -> None:
-    """Ping if it is due, or close the link if a ping stays unanswered."""
-    if not peer.pings.unanswered_since:
+    """Ping if it is due, or close the link if a ping or the dial stays unanswered."""
+    if peer.links.outbound is not None and _awaits_answer(peer) and core.now >= _link_stale_at(core, peer, timeout):
+        core.cut(peer.links.outbound)
+        peer.links.allow_redial(core.now)
+    elif not peer.pings.unanswered_since:
         if core.now < _ping_due(core, peer, timeout):
             return
         if not peer.links.is_up:
@@ -181,11 +184,13 @@ def _check_link(core: Core, peer: Peer, timeout: float) -> None:
             ping(core, peer)
         else:
             ping_without_gossip(core, peer)
-    elif peer.links.outbound is not None and core.now >= _link_stale_at(core, peer, timeout):
-        core.cut(peer.links.outbound)
-        peer.links.allow_redial(core.now)
     elif peer.links.is_up and core.now >= peer.pings.last_sent + timeout * SILENCE + core.lateness:
         ping_without_gossip(core, peer)  # the link is young or carries other answers, so the ping may have been lost
+
+
+def _awaits_answer(peer: Peer) -> bool:
+    """Gossip can keep a ping from becoming due, but says nothing about this node's own dial."""
+    return bool(peer.pings.unanswered_since) or not peer.links.is_up
 
 
 def _ping_due(core: Core, peer: Peer, timeout: float) -> float:
@@ -239,10 +244,11 @@ def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:
         if peer.links.is_up:
             moments.append(peer.pings.last_sent + SLOW_ANSWER)
     elif peer.links.outbound is not None:
+        if _awaits_answer(peer):
+            moments.append(_link_stale_at(core, peer, timeout))
         if not peer.pings.unanswered_since:
             moments.append(_ping_due(core, peer, timeout))
         else:
-            moments.append(_link_stale_at(core, peer, timeout))
             if peer.links.is_up:
                 moments.append(peer.pings.last_sent + timeout * SILENCE + core.lateness)
             if core.relies_on_voters:

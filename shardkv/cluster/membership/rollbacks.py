@@ -7,6 +7,9 @@ replica has taken over.
 
 A node that has missed the news may take a leader for rolled back after it has left an emptied shard. That ends when the
 node hears from the new owners of the slots.
+
+An older disk may also say that its node has just taken a slot, and so should outbid the previous owner
+(``slot_claims.py``). A node that has since heard it without that slot, in a later epoch, tells it that this is over.
 """
 
 from __future__ import annotations
@@ -25,8 +28,10 @@ if TYPE_CHECKING:
 
 
 def check_for_rollback(core: Core, peer: Peer, header: Header) -> None:
-    """Set ``peer.is_rolled_back`` by the peer's latest header."""
+    """Set ``peer.is_rolled_back`` and ``peer.released`` by the peer's latest header."""
     view, node, last = core.view, core.view.nodes[peer.id], peer.arrivals.applied_header
+    if last is not None and last.process != header.process and (released := _released_since(last, header)):
+        peer.released = header.config_epoch, released
     # A process forgets nothing while it runs, so one that has led has also stopped on purpose.
     has_led = last is not None and last.process == header.process and _is_of_primary(last, node)
     is_rolled_back = (
@@ -39,6 +44,14 @@ def check_for_rollback(core: Core, peer: Peer, header: Header) -> None:
             "notice", f"Ignoring {peer.id}, which does not know that it leads its shard. Is its disk an older one?"
         )
     peer.is_rolled_back = is_rolled_back
+
+
+def _released_since(last: Header, header: Header) -> int:
+    """The slots that a restarted node claims, but that its former process lacked at a later time. A node takes a slot
+    under the greatest epoch that it knows, so a header with a greater one was sent after that."""
+    if last.current_epoch <= header.config_epoch or not header.flags & MASTER:
+        return 0
+    return unpack_bitmap(header.slots) & ~(unpack_bitmap(last.slots) if last.shard_id == header.shard_id else 0)
 
 
 def _is_of_primary(header: Header, node: Node) -> bool:

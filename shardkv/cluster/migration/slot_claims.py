@@ -68,7 +68,8 @@ def receive_slot_claims(core: Core, sender: NodeId, header: Header, link: int) -
             core.log("verbose", f"Ignoring slots of {sender}, which is not confirmed")
     if (owner := outranking_owner(core, header)) is not None:
         core.log("verbose", f"Node {sender} has old slots configuration, sending an UPDATE message about {owner.id}")
-        core.send(link, _update_about(core, owner))
+        epoch, released = core.peers[sender].released
+        core.send(link, _update_about(core, owner, released if epoch == header.config_epoch else 0))
     return owner is None and (node.is_replica or not claimed & ~core.view.nodes[sender].slots)
 
 
@@ -173,10 +174,11 @@ def _certain(core: Core, owner: Node) -> int:
     return owner.slots & ~core.view.uncertain
 
 
-def _update_about(core: Core, owner: Node) -> Update:
+def _update_about(core: Core, owner: Node, released: int) -> Update:
     slots, shard = owner.slots & ~core.view.unclaimed, owner.shard_id
     uncertain, leader = pack_bitmap(slots & ~_certain(core, owner)), core.view.leaders.get(shard)
-    return Update(core.header, owner.id, owner.config_epoch, pack_bitmap(slots), shard, uncertain, leader)
+    stale = pack_bitmap(released & slots) if released & slots else b""
+    return Update(core.header, owner.id, owner.config_epoch, pack_bitmap(slots), shard, uncertain, leader, stale)
 
 
 def receive_update(core: Core, update: Update) -> None:
@@ -195,7 +197,7 @@ def receive_update(core: Core, update: Update) -> None:
     view = core.view.promote(node.id).amend(node.id, shard_id=shard)
     if view.is_replaced(view.nodes[node.id]):
         return
-    core.set_view(view)
+    core.set_view(view.without_taken_mark(unpack_bitmap(update.released)) if update.released else view)
     slots, uncertain = unpack_bitmap(update.slots), unpack_bitmap(update.uncertain)
     if epoch == node.config_epoch:  # This node's own knowledge may be the later one, so the Update only adds to it.
         certain = _certain(core, node) | slots & ~uncertain

@@ -252,6 +252,12 @@ class LivingWorld(MigratingWorld):
                 written = {each.value for each in writes if each.key == key}
                 self.excused |= written - set(self.values(name, key))
 
+    def _excuse_slots_taken_back(self, name):
+        """A forced successor claims slots that had left its shard, with its old keys (docs/operating.md)."""
+        for key in self._keys_of(self.view(name).me.slots):
+            if self._shard_of_key.get(key, self.shard_of(name)) != self.shard_of(name):
+                self.excused |= {each.value for each in self.operations if each.key == key and not each.reads}
+
     def _note_reelection(self, name):
         """A primary is elected again, because the voters never heard of the last winner. That one had one lease."""
         moment, winner = self._elected_at.get(self.shard_of(name), (0.0, name))
@@ -365,7 +371,9 @@ class LivingWorld(MigratingWorld):
                 raise Violation(f"{host.name} is elected with the data of another shard")
             self._elected_at[me.shard_id] = self.now, host.name
             self._renewed_for[me.shard_id] = vote_seconds
-            self.has_forced_past_a_handover |= bool(is_forced) and core.data.offset < self._fence_of(before.primary)
+            if is_forced and core.data.offset < self._fence_of(before.primary):
+                self.has_forced_past_a_handover = True
+                self._excuse_slots_taken_back(host.name)
             self._excuse_what_it_lacks(host.name)
         has_left = me.shard_id != before.shard_id and before.is_primary and me.is_replica
         if has_left and self._was_empty(host.name, before):
