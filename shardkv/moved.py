@@ -1,4 +1,4 @@
-"""Keeps the import paths of modules that have moved into a folder of their package."""
+"""Keeps the import paths of modules that have moved."""
 
 from __future__ import annotations
 
@@ -36,4 +36,10 @@ sys.meta_path.insert(_finders.index(PathFinder), _OLD_PATHS)
 
 def keep_old_paths(package: str, folder: str, names: Mapping[str, str]) -> None:
     """Let each ``package.old`` import ``package.folder.new``. ``names`` maps the old names to the new ones."""
-    _OLD_PATHS.new_paths |= {f"{package}.{old}": f"{package}.{folder}.{new}" for old, new in names.items()}
+    for old, new in names.items():
+        keep_old_path(f"{package}.{old}", f"{package}.{folder}.{new}")
+
+
+def keep_old_path(old: str, new: str) -> None:
+    """The same for one module, by its full names."""
+    _OLD_PATHS.new_paths[old] = new

@@ -99,7 +99,8 @@ class Progress:
     - ``copy_id`` and ``is_discarded`` are reported before the data change (``failover/copies.py``), and a new
       ``slot_state`` comes at once as ``Inherited``. The first event of a process says ``loading``.
     - Within one copy, ``offset``, ``position`` and ``replicated`` only advance, so a late report claims too little.
-      Where that would do harm, before a full sync and when a primary compares copies, the node reports first.
+      Where that would do harm, before a full sync and when a primary compares copies, the node reports first
+      (``engine/cluster/bridge.py``).
     - ``keys`` and ``transferring`` allow a step only in the event that reports them.
     - ``copies`` admits a replica only if ``awaited`` shows that replies already wait for it.
     - ``is_restored``, ``has_last_write`` and ``is_resync_ordered`` decide whether data are erased. The first is fixed

@@ -267,7 +267,7 @@ class Peer:
     is_rolled_back: bool = False
     """The peer is ignored, because it has forgotten that it leads its shard (``rollbacks.py``)."""
     released: tuple[int, int] = (-1, 0)
-    """A config epoch, and the slots that the peer claims under it although it has given them away (``rollbacks.py``)."""
+    """A config epoch, and the slots that the peer claims under it but has given away since (``rollbacks.py``)."""
     orphaned_at: float = 0.0
     """Since when the peer has been a primary without a working replica (``replica_migration.py``)."""
     copy_id: str = ""

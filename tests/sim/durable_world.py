@@ -185,6 +185,9 @@ class DurableWorld(Cluster):
             self._at(until, self._thaw, host, host.lives, event)
             return
         super()._handle(host, event)
+        self._after_event(host)
+
+    def _after_event(self, host: Host) -> None:
         self._write_state(host)
         self._release(host)
 
@@ -360,6 +363,9 @@ class DurableWorld(Cluster):
             self._release(primary)
 
     def _report_progress(self, host: Host) -> None:
+        self._handle(host, self.measure_progress(host, is_transferring=self._is_transferring(host)))
+
+    def measure_progress(self, host: Host, *, is_transferring: bool) -> Progress:
         store = self.stores[host.name]
         host.data = range(len(store.log))
         linked = [
@@ -382,7 +388,7 @@ class DurableWorld(Cluster):
         syncs = sum(
             other.linked == host.name and not self.is_offered(other) for other in map(self.stores.get, self.up())
         )
-        progress = Progress(
+        return Progress(
             size,
             keys=self._count_keys(host),
             silence=silence,
@@ -390,7 +396,7 @@ class DurableWorld(Cluster):
             copy_id=store.copy_id,
             copies=states,
             awaited=serial,
-            transferring=self._is_transferring(host),
+            transferring=is_transferring,
             position=position,
             replicated=replicated,
             disk_fault=host.disk_is_full,
@@ -399,7 +405,6 @@ class DurableWorld(Cluster):
             slot_state=state,
             is_discarded=store.is_discarded,
         )
-        self._handle(host, progress)
 
     def is_replicated(self, name: str, offset: int) -> bool:
         """Whether a primary's replicas have acknowledged an offset, as ``SlotStateStream`` decides that."""

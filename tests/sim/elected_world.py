@@ -2,11 +2,12 @@
 
 Failure detection, elections, in-sync sets and leases decide who is a primary, and when its replies may leave. What an
 engine propagates in a round is one write of that world, which replicates it and keeps it on disk. A node gets a new
-engine from these writes when it starts or is promoted.
+engine from these writes when it starts or is promoted. A node's own ``Bridge`` connects each machine with its engine.
 """
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 from functools import partial
 from random import Random
@@ -15,9 +16,10 @@ from shardkv_testing.simulation.hosts import Host
 
 from shardkv.cluster.clients.routing import served_bitmap
 from shardkv.cluster.effects import AwaitCopies, Effect, Follow, PauseWrites, Route
+from shardkv.cluster.events import Event, Progress
 from shardkv.cluster.orders import Failover
 from shardkv.cluster.topology.view import ClusterView
-from shardkv.engine.cluster.failover_pause import FailoverPause
+from shardkv.engine.cluster.bridge import Bridge, Clocks
 from tests.sim.durable_world import DurableWorld
 from tests.sim.transaction_world import Process, TransactionWorld
 
@@ -30,7 +32,7 @@ _STEP_MS = 2
 
 
 class Member(Process):
-    """The engine of a host, until that dies or is promoted."""
+    """The engine of a host, until that dies or is promoted. It is the ``Data`` and the ``Driver`` of its bridge."""
 
     def __init__(self, world: ElectedWorld, host: Host) -> None:
         self.cluster, self.host = world.cluster, host
@@ -38,12 +40,33 @@ class Member(Process):
         leads = self.cluster.view(host.name).me.is_primary
         log = [words for key, writes in store.log if key == _ROUND and leads for words in writes]
         super().__init__(world, -1, log, self.cluster.id(host.name))
-        self.failover_pause = FailoverPause(self.engine.context, self.transactions)
+        self.bridge = Bridge(self.engine, host.machine, self, self, Clocks(lambda: self.cluster.now, lambda: world.now))
         order, store.held.acks = store.quorum_acks.order, self.quorum_acks
         self.quorum_acks.begin(len(store.log))
         self.engine.readiness.set_replica(not leads)
         self.await_copies(order)
         self.route(self.cluster.view(host.name))
+        self.bridge.follow_lease()
+
+    # ---- for the bridge
+
+    @property
+    def offset(self) -> int:
+        return len(self.cluster.stores[self.host.name].log)
+
+    def progress(self, *, is_pausing: bool) -> Progress:
+        return self.cluster.measure_progress(self.host, is_transferring=is_pausing)
+
+    def write_slot_state(self) -> None:
+        self.cluster._write_state(self.host)
+
+    def submit(self, event: Event) -> None:
+        self.cluster.drive(self.host, event)
+
+    # ---- for the engine
+
+    def lease_over(self) -> None:
+        self.bridge.lease_over()
 
     def replicate(self) -> None:
         log = self.cluster.stores[self.host.name].log
@@ -66,12 +89,6 @@ class Member(Process):
         self.engine.readiness.set_replica(True)
         self.engine.proxy.view_changed()
 
-    def pause(self, seconds: float) -> None:
-        if seconds:
-            self.failover_pause.begin(self.world.now, int(seconds * 1000))
-        else:
-            self.failover_pause.end()
-
 
 class Elections(DurableWorld):
     """Passes the effects of its machines on to their engines, as a node does."""
@@ -80,6 +97,7 @@ class Elections(DurableWorld):
         self.world = world
         self.members: dict[str, Member] = {}
         self.promotions = 0
+        self._queues: dict[str, deque[Event]] = {}  #: of the machines that are handling an event
         count = world.shards * (1 + replicas)
         super().__init__(count, world.seed, syncs=world.seed % 2 == 0, skews=False, node_timeout=NODE_TIMEOUT)
         self.form_shards(world.shards, replicas)
@@ -89,6 +107,37 @@ class Elections(DurableWorld):
         if name in self.members:
             self.members[name].kill()
         self.members[name] = self.world.processes[self.id(name)] = Member(self.world, self.hosts[name])
+
+    def _bridge_of(self, host: Host) -> Bridge | None:
+        """There is none while the cluster forms, and while a node starts."""
+        member = self.members.get(host.name)
+        return member.bridge if member is not None and member.alive else None
+
+    def _handle(self, host: Host, event: Event) -> None:
+        if (bridge := self._bridge_of(host)) is None or self.is_frozen(host.name):
+            super()._handle(host, event)
+        else:
+            bridge.submit(event)
+
+    def drive(self, host: Host, event: Event) -> None:
+        """Handle an event. As in a node, one that an effect causes waits until the other effects are done."""
+        queue = self._queues.setdefault(host.name, deque())
+        queue.append(event)
+        if len(queue) == 1:
+            while queue:
+                super()._handle(host, queue[0])
+                queue.popleft()
+
+    def _after_event(self, host: Host) -> None:
+        super()._after_event(host)
+        if (bridge := self._bridge_of(host)) is not None:
+            bridge.follow_lease()
+
+    def _report_progress(self, host: Host) -> None:
+        if (bridge := self._bridge_of(host)) is None:
+            super()._report_progress(host)
+        else:
+            bridge.tend()
 
     def _perform(self, host: Host, effect: Effect) -> None:
         member = self.members.get(host.name)
@@ -101,7 +150,7 @@ class Elections(DurableWorld):
             case Route(view):
                 member.route(view)
             case PauseWrites(seconds):
-                member.pause(seconds)
+                member.bridge.pause_writes(seconds)
             case Follow(None) if member.engine.readiness.is_replica:
                 self.promotions += 1
                 self.start_engine(host.name)
@@ -110,13 +159,6 @@ class Elections(DurableWorld):
             case _:
                 return
         self.world.later(0, member.handle, lambda: None)
-
-    def _is_transferring(self, host: Host) -> bool:
-        member = self.members.get(host.name)
-        if member is None or not member.alive:
-            return False
-        member.failover_pause.advance(self.world.now)
-        return member.failover_pause.pending
 
     def _release(self, host: Host) -> None:
         member = self.members.get(host.name)

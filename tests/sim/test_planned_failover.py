@@ -45,7 +45,7 @@ def test_a_transaction_that_has_begun_is_answered_and_a_later_one_waits_for_the_
     with ElectedWorld(seed) as world:
         old, first, later = owner(world, b"b"), begin_script(world, stalled_for=300), []
         fail_over(world, b"b")
-        world.run(1000, lambda: old.failover_pause.pending)
+        world.run(1000, lambda: old.bridge.is_pausing)
         world.connect(old).request([[b"MSET", b"{b}2", b"1", b"c", b"1"]], later.append)
         world.run(5000, lambda: world.cluster.promotions)
         assert not later
@@ -70,7 +70,7 @@ def test_transactions_resume_when_the_failover_times_out(seed):
         old, replies = owner(world, b"b"), begin_script(world, stalled_for=300)
         [replica] = replicas_of(world, old)
         fail_over(world, b"b")
-        world.run(1000, lambda: old.failover_pause.pending)
+        world.run(1000, lambda: old.bridge.is_pausing)
         world.cluster.freeze(replica, 6)
         assert world.ask(world.connect(old), "MSET {b}2 1 c 1") == [b"+OK\r\n"]
         world.run(1000, lambda: replies)

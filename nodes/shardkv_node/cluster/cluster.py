@@ -1,4 +1,5 @@
-"""Connects the cluster machine, the bus and nodes.conf to the engine."""
+"""Gives the cluster machine its bus and its nodes.conf, and performs its effects. The ``Bridge`` decides when the
+machine and the engine learn of each other."""
 
 from __future__ import annotations
 
@@ -16,7 +17,6 @@ import trio
 from shardkv.acl.node_login import login_of
 from shardkv.acl.user import hashed
 from shardkv.cluster.admin.describe import LinkRecord
-from shardkv.cluster.bus.messages import Header, needs_current_offset
 from shardkv.cluster.bus.probes import CHECK_SECONDS
 from shardkv.cluster.busy import read_hint
 from shardkv.cluster.clients.front import KEY_SIZE
@@ -25,7 +25,6 @@ from shardkv.cluster.events import (
     Event,
     Inherited,
     KeysLeft,
-    Progress,
     Received,
     Reconfigured,
     Resolved,
@@ -38,7 +37,8 @@ from shardkv.cluster.shared.shared_config import Entries, SharedConfig
 from shardkv.cluster.timing import LATE, RENEWAL, SLOWEST_PROGRESS
 from shardkv.cluster.topology.nodes import NodeId, bitmap_of
 from shardkv.cluster.topology.view import ClusterView
-from shardkv.engine.cluster.failover_pause import FailoverPause
+from shardkv.engine.cluster.bridge import Bridge, Clocks
+from shardkv.engine.cluster.progress import ReplicatedData
 from shardkv.engine.engine import Engine
 from shardkv.engine.unanswered import unanswered
 from shardkv.errors import ReplyError
@@ -61,16 +61,13 @@ from .config_sync import ConfigSync
 from .definition_sync import DefinitionSync
 from .dialling import Dialler
 from .driver import ClusterDriver
-from .engine_lease import EngineLease
 from .following import Following
 from .migration.commands import MigrationCommands
 from .migration.hidden_slots import HiddenSlots
 from .migration.import_tasks import SlotImports
 from .migration.jobs import SlotJobs
-from .migration.slot_state_stream import SlotStateStream
 from .name_servers import NameServers
 from .nodes_file import NodesFile
-from .progress import measure_progress
 from .proxy.forwarder import RequestForwarder
 from .proxy.transaction_links import TransactionLinks
 from .publish_batches import PublishBatches
@@ -119,16 +116,14 @@ class ClusterNode:
         self._taking: list[tuple[int, Callable[[], None]]] = []  #: see ``when_taken``
         self._routed: ClusterView | None = None
         self._advances_seen = 0
-        self._loading = True
+        self._data: ReplicatedData
+        self._bridge: Bridge
         self._has_free_slots = False  #: loaded keys are in slots that have no owner
         self._demoting = False  #: writes are paused until nodes.conf says that this node is a replica
         self._ordering = False  #: a CLUSTER command is running
         self._progress_needed = trio.Event()
-        self._rests = False  #: the periodic report of progress rests, because the node is steady
-        self._reported_offset = 0
-        self._is_idle = False  #: it also has had no write since the report before the last
         self.redial: Callable[[], None] = lambda: None  #: replaces the link to the primary
-        self._names = NameServers(lambda places: self.driver.submit(Resolved(places)), log)
+        self._names = NameServers(lambda places: self._submit(Resolved(places)), log)
         self._relay_key = secrets.token_bytes(KEY_SIZE)
         self.endpoint = EndpointPort(
             engine, reactor, tls, log, self._relay_key, self._relay_key_of, self._has_lost_alone, self._reconfigure
@@ -181,7 +176,7 @@ class ClusterNode:
             route=self._route,
             follow=self._follow,
             fetch=self._following.fetch,
-            pause_writes=self._pause_writes,
+            pause_writes=lambda seconds: self._bridge.pause_writes(seconds),  # noqa: PLW0108  # it is made later
             drop_slots=self.hidden.drop,
             count_keys=self._count_keys,
             resolve=self._names.ask,
@@ -198,8 +193,7 @@ class ClusterNode:
             sharded: WaitingPublishers(partial(self._is_congested, sharded=sharded), self.flush_woken)
             for sharded in (False, True)
         }
-        self._lease = EngineLease(self._engine, self.machine, self._clock, self.driver.submit)
-        self._slot_states = SlotStateStream(self._engine, self.machine)
+        self._data = ReplicatedData(self._engine, self.machine)
         self._engine.replication.downstream.copies_changed = self._report_progress_soon
         self._jobs = SlotJobs(self, self._engine, self._log)
         self._imports = SlotImports(self, self._jobs, self._engine.config)
@@ -209,8 +203,6 @@ class ClusterNode:
             self.hidden.trimming,
             lambda: self._definitions.view_changed(self.view, importing=True),
         )
-        if view.newborn:
-            self._file.write(self.machine.view, urgent=True)  # the newborn mark applies to the first start only
         self._forwarder = RequestForwarder(
             self._reactor,
             self._config,
@@ -228,7 +220,9 @@ class ClusterNode:
         self._proxy = self._engine.proxy
         self._proxy.configure()
         links.serve(self._proxy.transactions)
-        self._failover_pause = FailoverPause(self._engine.context, self._proxy.transactions)
+        self._bridge = Bridge(self._engine, self.machine, self.driver, self._data, Clocks(self._clock, clock.unix_ms))
+        if view.newborn:
+            self._file.write(self.machine.view, urgent=True)  # the newborn mark applies to the first start only
         self._engine.sharding.migrating_keys.route(bytes(len(self._engine.sharding.served)))
         self._engine.world.on_options_changed.append(self._options_changed)  # type: ignore[attr-defined]  # a node's world, which has more than engines need
 
@@ -239,13 +233,13 @@ class ClusterNode:
         )
 
     def _submit(self, event: Event) -> None:
-        self.driver.submit(event)
+        self._bridge.submit(event)
 
     def _stagger(self) -> float:
         """All nodes have their regular ticks at the same moments, which saves idle ones a wake-up. The clients of a
         busy primary would wait for all those messages in a row, so its replicas send theirs a little later."""
         me = self.machine.view.me
-        if self._is_idle or not (me.is_replica and self.machine.is_at_rest):
+        if self._bridge.is_idle or not (me.is_replica and self.machine.is_at_rest):
             return 0.0
         scale = min(self.machine.settings.node_timeout, 1.0)  # A tenth of the node timeout would count as a stall.
         return scale * STAGGER_SECONDS * (1 + int(me.id[:2], 16) / 64)
@@ -266,7 +260,7 @@ class ClusterNode:
         """After loading, set to importing the foreign slots that hold keys. Skips slots that are left from
         interrupted migrations or were lost during loading."""
         filled = self._filled_slots()
-        self._loading = False
+        self._data.is_starting = False
         self._progress_needed.set()  # its phase must not say "loading" until the next report
         self.slot_state_changed()
         if strays := bitmap_of(filled) & self.machine.inherited_strays:
@@ -274,7 +268,7 @@ class ClusterNode:
         self.hidden.update()
         self._has_free_slots = bool(bitmap_of(filled) & ~self.machine.view.assigned)
         if foreign := foreign_slots(self.machine.view, filled):
-            self.driver.submit(KeysLeft(foreign))
+            self._bridge.submit(KeysLeft(foreign))
 
     def _filled_slots(self) -> set[int]:
         return {slot for database in self._engine.keys.databases.opened for slot in database.live}
@@ -283,7 +277,7 @@ class ClusterNode:
         """Claim the unassigned slots that hold loaded keys, as soon as this node knows that it is still a primary."""
         if not self._has_free_slots:
             return
-        self.driver.submit(self._progress())
+        self._bridge.report()
         if self.machine.view.me.is_primary and self.why_unconfirmed:
             return
         self._has_free_slots = False
@@ -291,7 +285,7 @@ class ClusterNode:
         for line in lines:
             self._log("warning", line)
         for order in orders:
-            reply = self.driver.order(order)
+            reply = self._bridge.order(order)
             if isinstance(reply, ReplyError):
                 self._log("warning", f"{order!r:.200} was refused: {reply.text}")
 
@@ -303,7 +297,7 @@ class ClusterNode:
         self.bus.start(nursery)
         self._names.start(nursery)
         self._forwarder.start(nursery)
-        self.driver.submit(self._progress())
+        self._bridge.report()
         self.endpoint.start(nursery, self._listening, self.bus.take, self._take_hint)
         start_task(nursery, "The cluster's timers", self.driver.run, vital=True)
         start_task(
@@ -330,20 +324,15 @@ class ClusterNode:
 
     def _report_progress(self) -> None:
         """Report ``Progress`` to the machine, and continue whatever waits for that."""
-        offset = self._engine.replication.history.offset
-        self._is_idle, self._reported_offset = self._rests and offset == self._reported_offset, offset
-        self._failover_pause.advance(clock.unix_ms())
-        self.driver.submit(self._progress())
+        self._bridge.tend()
         self.claim_free_slots()
-        self._slot_states.write()
         taking, self._taking = self._taking, []
         for slots, callback in taking:
             self.when_taken(slots, callback)
-        self._lease.renew()
         self.endpoint.check_view(self.view)
         self._jobs.check_links()
         self._proxy.announce()
-        if not (self._loading or self._engine.readiness.loading):
+        if not (self._data.is_starting or self._engine.readiness.loading):
             self.hidden.report_emptied()
         self._following.check_link(self.redial)
         self._slow.check_in()
@@ -356,22 +345,22 @@ class ClusterNode:
         event of the machine, or a reply that waits long for replicas."""
         replication = self._engine.replication
         is_waiting = (
-            self._loading
+            self._data.is_starting
             or self._has_free_slots
             or self._taking
-            or self._failover_pause.pending
+            or self._bridge.is_pausing
             or self._jobs.is_running
             or self.machine.leftover_strays
             or self._following.is_recovering
             or (replication.is_replica and not replication.linked)
         )
-        self._rests = self.machine.steady and not is_waiting
+        self._bridge.rests = self.machine.steady and not is_waiting
         renewal = self.machine.settings.node_timeout * RENEWAL
-        return Rest(every=SLOWEST_PROGRESS / 2, under_requests=renewal) if self._rests else HAS_WORK
+        return Rest(every=SLOWEST_PROGRESS / 2, under_requests=renewal) if self._bridge.rests else HAS_WORK
 
     def _after_events(self, has_news: bool) -> None:
-        self._lease.follow()
-        if has_news or (self._rests and not self.machine.steady):
+        self._bridge.follow_lease()
+        if has_news or (self._bridge.rests and not self.machine.steady):
             wake_jobs()
 
     def _report_progress_soon(self) -> None:
@@ -404,9 +393,7 @@ class ClusterNode:
         self._reactor.on_turn()  # One turn of the loop can bring a voter hundreds of events.
         message = event.message if isinstance(event, Received) else None
         advances = self.machine.advances
-        if message is not None and (needs_current_offset(message) or self._is_outdated_by(message.header)):
-            self.driver.submit(self._progress())
-        self.driver.submit(event)
+        self._bridge.submit(event)
         if message is not None:
             header = message.header
             self._slow.note_sender(header.sender)
@@ -429,10 +416,7 @@ class ClusterNode:
     def _take_hint(self, data: bytes) -> None:
         hint = read_hint(data)
         if hint.node not in self.bus.unreachable:
-            self.driver.submit(hint)
-
-    def _is_outdated_by(self, header: Header) -> bool:
-        return self._rests and self.machine.is_behind(header)
+            self._bridge.submit(hint)
 
     def _on_persisted(self) -> None:
         """Resume what was waiting for nodes.conf. Clients that sent CLUSTER commands come first, because becoming a
@@ -451,7 +435,7 @@ class ClusterNode:
         self._reactor.flush_woken()
 
     def _route(self, view: ClusterView) -> None:
-        self._slot_states.write()
+        self._bridge.write_slot_state()
         if view.me.is_replica and not self._engine.readiness.is_replica:
             self._begin_demotion()
         self.hidden.apply_view(view)
@@ -461,7 +445,7 @@ class ClusterNode:
             self._engine.replication.downstream.transport.break_link()
         self.endpoint.on_view_change(view)
         apply_routes(self._engine, before, view)
-        if self._rests and view.in_sync.get(view.me.shard_id) != before.in_sync.get(view.me.shard_id):
+        if self._bridge.rests and view.in_sync.get(view.me.shard_id) != before.in_sync.get(view.me.shard_id):
             self._progress_needed.set()  # A new leader may be waiting for this replica.
         self._definitions.view_changed(view)
         self._proxy.view_changed()
@@ -486,7 +470,7 @@ class ClusterNode:
         self._proxy.view_changed()
         if primary is None:
             self._engine.replication.promote()
-            self._slot_states.write()
+            self._bridge.write_slot_state()
             return
         node = self.machine.view.nodes.get(primary)
         if node is None:
@@ -498,25 +482,13 @@ class ClusterNode:
         """Whether this replica may sync from its primary's address."""
         return self.machine.may_ask_for_sync or bool(self._engine.replication.sibling)
 
-    def _pause_writes(self, seconds: float) -> None:
-        """Pause writes for a manual failover and report the final offset."""
-        if seconds:
-            self._failover_pause.begin(clock.unix_ms(), int(seconds * 1000))
-            self.driver.submit(self._progress())
-        else:
-            self._failover_pause.end()
-
     def lease_over(self) -> None:
         """See ``ClusterPort``."""
-        self._lease.handle_expiry()
-
-    def _progress(self) -> Progress:
-        is_pausing = self._failover_pause.pending
-        return measure_progress(self._engine, self._slot_states, is_starting=self._loading, is_pausing=is_pausing)
+        self._bridge.lease_over()
 
     def _await_copies(self, order: AwaitCopies) -> None:
         """Hold replies until these copies acknowledge, and the lease proves that no other node led meanwhile."""
-        self._slot_states.write()
+        self._bridge.write_slot_state()
         if self.machine.is_admitting:
             self._report_progress_soon()
         before = self._engine.replication.quorum_acks.order
@@ -530,9 +502,9 @@ class ClusterNode:
 
     def _count_keys(self, slots: int) -> None:
         """Report which of these foreign slots hold keys. During loading, ``claim_loaded`` does that later."""
-        if not self._loading:
+        if not self._data.is_starting:
             self.hidden.report_visible_keys(slots)
-        self.driver.submit(self._progress())
+        self._bridge.report()
 
     def _publish(self, channel: bytes, payload: bytes, sharded: bool) -> None:
         self._engine.observers.messages.deliver(channel, payload, sharded)
@@ -542,7 +514,7 @@ class ClusterNode:
     def _reconfigure(self) -> None:
         settings = settings_of(self._config, self._relay_key, self.shared.digest, self.endpoint.listening.replica_port)
         settings = replace(settings, last_hint=self._slow.last_hint, hint_chains=self._slow.chains)
-        self.driver.submit(Reconfigured(settings))
+        self._bridge.submit(Reconfigured(settings))
 
     def _options_changed(self, names: frozenset[str]) -> None:
         self._proxy.configure()
@@ -569,15 +541,12 @@ class ClusterNode:
         return self.reset.perform(order, self._reset_view) if type(order) is ResetNode else self._give_order(order)
 
     def _give_order(self, order: AdminCommand) -> Reply:
-        if self._rests and self._engine.replication.history.offset != self._reported_offset:
-            self.driver.submit(self._progress())
         bus_effects = self.driver.bus_effects
         self._ordering = True
         try:
-            reply = self.driver.order(order)
+            reply = self._bridge.order(order)
         finally:
             self._ordering = False
-        self._slot_states.write()
         if self.machine.failover_pending:
             self._progress_needed.set()
             self._reactor.yield_soon()
@@ -624,16 +593,16 @@ class ClusterNode:
 
     def slot_state_changed(self) -> None:
         """See ``ClusterPort``. Of the states in the node's own files, only the last one counts."""
-        if not self._loading and (self._engine.replication.is_replica or self.machine.view.me.is_replica):
-            self.driver.submit(Inherited(self._engine.sharding.slot_state))
+        if not self._data.is_starting and (self._engine.replication.is_replica or self.machine.view.me.is_replica):
+            self._bridge.submit(Inherited(self._engine.sharding.slot_state))
 
     def copy_changed(self) -> None:
         """See ``ClusterPort``."""
-        self.driver.submit(self._progress())
+        self._bridge.report()
 
     def why_keep_copy(self, source: SlotState | None) -> str:
         """See ``ClusterPort``."""
-        self.driver.submit(self._progress())
+        self._bridge.report()
         return self.machine.why_keep_copy(source)
 
     def settle(self) -> None:

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
-from shardkv.cluster.failover.position import Position
-from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.migration.slot_state import SlotState
-from shardkv.cluster.topology.nodes import FAILING
-from shardkv.engine.engine import Engine
+from typing import TYPE_CHECKING
+
+from ....cluster.failover.position import Position
+from ....cluster.machine import ClusterMachine
+from ....cluster.migration.slot_state import SlotState
+from ....cluster.topology.nodes import FAILING
+
+if TYPE_CHECKING:
+    from ...engine import Engine
 
 
 class SlotStateStream:
