@@ -108,31 +108,21 @@ class Engine:
                 session.wait_began = began  # The request was postponed again, so its wait goes on.
 
     def _run_for(self, session: Session, requests: list[list[bytes]]) -> None:
-        ctx = self.context
-        outer, ctx.requester = ctx.requester, session
-        try:
-            if self.replication.quorum_acks.holds:
-                keys, before = self._revealed_keys(session, requests), len(session.out)
-                self._run_each(session, requests)
-                mark_replies(session.out, before, keys)
-            else:
-                self._run_each(session, requests)
-        finally:
-            ctx.requester = outer
+        if self.replication.quorum_acks.holds:
+            keys, before = self._revealed_keys(session, requests), len(session.out)
+            self._run_each(session, requests)
+            mark_replies(session.out, before, keys)
+        else:
+            self._run_each(session, requests)
 
     def perform(self, session: Session, words: list[bytes]) -> None:
         """Run one request through the gates, and add its reply to the session's output."""
-        ctx = self.context
-        outer, ctx.requester = ctx.requester, session
-        try:
-            if self.replication.quorum_acks.holds:
-                keys, before = self._revealed_keys(session, [words]), len(session.out)
-                self._perform(session, words)
-                mark_replies(session.out, before, keys)
-            else:
-                self._perform(session, words)
-        finally:
-            ctx.requester = outer
+        if self.replication.quorum_acks.holds:
+            keys, before = self._revealed_keys(session, [words]), len(session.out)
+            self._perform(session, words)
+            mark_replies(session.out, before, keys)
+        else:
+            self._perform(session, words)
 
     def _revealed_keys(self, session: Session, requests: list[list[bytes]]) -> list[bytes] | None:
         """Return the keys that the replies to these requests can reveal, or None for any (``held_replies.py``)."""

@@ -27,7 +27,6 @@ class Call:
         "inside",
         "now",
         "opened",
-        "requester",
         "script_resp3",
         "session",
         "words",
@@ -42,8 +41,6 @@ class Call:
         self.now: SharedField[int] = 0  #: Unix milliseconds
         #: the client that gets the reply; None in timers and bus events
         self.client: SharedField[Session | None] = None
-        #: whose requests are running. Unlike ``client``, it stays set through whatever they cause
-        self.requester: SharedField[Session | None] = None
         self.dirty: SharedField[int] = 0  #: the number of changes
         self.effects: SharedField[Effects | None] = None  #: propagated instead of the request
         self.inside: SharedField[int] = 0  #: nesting depth: positive in EXEC or a script, where nothing may block

@@ -24,6 +24,7 @@ class Reason(Enum):
     SHUTDOWN = 3  #: the node is shutting down
     DEMOTION = 4  #: the node becomes a replica as soon as nodes.conf says so
     REPLICAS = 5  #: a primary waits for the replicas of ``min-replicas-to-write``, or for its lease
+    LEASE = 6  #: a primary's lease has run out during this round
 
 
 class Pause:

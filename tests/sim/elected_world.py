@@ -8,7 +8,7 @@ engine from these writes when it starts or is promoted. A node's own ``Bridge`` 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import partial
 from random import Random
 
@@ -20,6 +20,7 @@ from shardkv.cluster.events import Event, Progress
 from shardkv.cluster.orders import Failover
 from shardkv.cluster.topology.view import ClusterView
 from shardkv.engine.cluster.bridge import Bridge, Clocks
+from shardkv.state.session import Session
 from tests.sim.durable_world import DurableWorld
 from tests.sim.transaction_world import Process, TransactionWorld
 
@@ -32,7 +33,7 @@ _STEP_MS = 2
 
 
 class Member(Process):
-    """The engine of a host, until that dies or is promoted. It is the ``Data`` and the ``Driver`` of its bridge."""
+    """The engine of a host, until that dies or is promoted. It is all that its bridge uses of a node."""
 
     def __init__(self, world: ElectedWorld, host: Host) -> None:
         self.cluster, self.host = world.cluster, host
@@ -40,13 +41,13 @@ class Member(Process):
         leads = self.cluster.view(host.name).me.is_primary
         log = [words for key, writes in store.log if key == _ROUND and leads for words in writes]
         super().__init__(world, -1, log, self.cluster.id(host.name))
-        self.bridge = Bridge(self.engine, host.machine, self, self, Clocks(lambda: self.cluster.now, lambda: world.now))
+        clocks = Clocks(lambda: self.cluster.now, lambda: world.now, lambda moment: moment)
+        self.bridge = Bridge(self.engine, host.machine, self, self, self, clocks)
         order, store.held.acks = store.quorum_acks.order, self.quorum_acks
         self.quorum_acks.begin(len(store.log))
         self.engine.readiness.set_replica(not leads)
-        self.await_copies(order)
+        self.bridge.await_copies(order)
         self.route(self.cluster.view(host.name))
-        self.bridge.follow_lease()
 
     # ---- for the bridge
 
@@ -62,6 +63,13 @@ class Member(Process):
 
     def submit(self, event: Event) -> None:
         self.cluster.drive(self.host, event)
+
+    def await_copies(self, order: AwaitCopies, unanswered: Callable[[], Iterable[Session]]) -> None:
+        self.abandon_replies(order, unanswered)
+        self.engine.replication.downstream.await_copies(order)
+
+    def request_end_of_round(self) -> None:
+        self.world.later(0, self.handle, lambda: None)
 
     # ---- for the engine
 
@@ -81,9 +89,9 @@ class Member(Process):
         self.engine.end_shard_channels(lambda slot: True)
         self.engine.proxy.view_changed()
 
-    def await_copies(self, order: AwaitCopies) -> None:
-        self.abandon_replies(order)
-        self.engine.replication.downstream.await_copies(order)
+    def _reply(self) -> None:
+        self.bridge.before_replies()
+        super()._reply()
 
     def follow(self) -> None:
         self.engine.readiness.set_replica(True)
@@ -97,9 +105,11 @@ class Elections(DurableWorld):
         self.world = world
         self.members: dict[str, Member] = {}
         self.promotions = 0
+        self.resting: set[str] = set()  #: The periodic reports of these nodes are late.
         self._queues: dict[str, deque[Event]] = {}  #: of the machines that are handling an event
         count = world.shards * (1 + replicas)
-        super().__init__(count, world.seed, syncs=world.seed % 2 == 0, skews=False, node_timeout=NODE_TIMEOUT)
+        settings = {"node_timeout": NODE_TIMEOUT, "quorum": world.has_quorum}
+        super().__init__(count, world.seed, syncs=world.seed % 2 == 0, skews=False, **settings)
         self.form_shards(world.shards, replicas)
 
     def start_engine(self, name: str) -> None:
@@ -130,19 +140,19 @@ class Elections(DurableWorld):
 
     def _after_event(self, host: Host) -> None:
         super()._after_event(host)
-        if (bridge := self._bridge_of(host)) is not None:
-            bridge.follow_lease()
+        if self._bridge_of(host) is not None:
+            self.members[host.name].on_handled()
 
     def _report_progress(self, host: Host) -> None:
         if (bridge := self._bridge_of(host)) is None:
             super()._report_progress(host)
-        else:
+        elif host.name not in self.resting:
             bridge.tend()
 
     def _perform(self, host: Host, effect: Effect) -> None:
         member = self.members.get(host.name)
         if member is not None and isinstance(effect, AwaitCopies):
-            member.await_copies(effect)
+            member.bridge.await_copies(effect)
         super()._perform(host, effect)
         if member is None or not member.alive:
             return
@@ -167,9 +177,10 @@ class Elections(DurableWorld):
 
 
 class ElectedWorld(TransactionWorld):
-    """Shards with replicas, under ``durability quorum``."""
+    """Shards with replicas, by default under ``durability quorum``."""
 
     replicas = 1
+    has_quorum = True
 
     def start(self) -> None:
         self.quorum = False  # no engine has a staged replica
@@ -229,6 +240,13 @@ class ElectedWorld(TransactionWorld):
             self.cut_link()
         else:
             cluster.order(dice.choice(cluster.up()), Failover(force=dice.random() < 0.3))
+
+    def stand_still(self, member: Member, seconds: float) -> None:
+        """Let a node's running request take so long, while the other nodes go on."""
+        store = self.cluster.stores[member.host.name]
+        self.cluster.freeze(member.host.name, seconds)
+        self.cluster.wait(seconds - 0.001)
+        self.now, store.frozen_until = int(self.cluster.now * 1000) + 1, 0.0
 
     def _restart(self, name: str) -> None:
         self.cluster.restart(name)

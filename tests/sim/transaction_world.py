@@ -8,7 +8,7 @@ primary may go on for a while, but gets no acknowledgements and no lease. Nodes 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
@@ -96,6 +96,9 @@ class Process(NoWorld):
     def log(self, level: str, text: str) -> None:
         self.world.lines.append(f"{self.id}: {text}")
 
+    def microseconds(self) -> int:
+        return 1000 * self.world.now
+
     def end_round_soon(self) -> None:
         """Every event is followed by the end of a round."""
 
@@ -156,11 +159,11 @@ class Process(NoWorld):
         self.quorum_acks.written = len(self.stream)
         self.world.later(self.world.lag(), self.handle, self._acknowledge, len(self.stream))
 
-    def abandon_replies(self, order: AwaitCopies) -> None:
+    def abandon_replies(self, order: AwaitCopies, unanswered: Callable[[], Iterable[Session]]) -> None:
         """Disconnect the clients whose replies will never be safe under this order."""
 
         def waiting() -> list[Connection]:
-            return [self.connections[each] for each in unanswered(self.engine.context) if each in self.connections]
+            return [self.connections[each] for each in unanswered() if each in self.connections]
 
         for connection in self.held.abandoned_by(order, self.world.now / 1000, waiting):
             connection.cut()
@@ -195,7 +198,7 @@ class Process(NoWorld):
         engine.sharding.migrating_keys.route(served_bitmap(self.view))
         if self.view.me.is_replica and not engine.readiness.is_replica:
             engine.readiness.set_replica(True)
-            self.abandon_replies(AwaitCopies((), 0, inf, abandon=True))
+            self.abandon_replies(AwaitCopies((), 0, inf, abandon=True), partial(unanswered, engine.context))
             self.quorum_acks.apply_order(AwaitCopies((), 0, inf))
         engine.end_shard_channels(lambda slot: True)
         engine.proxy.view_changed()
@@ -401,13 +404,14 @@ class TransactionWorld:
         """Let time pass, but no longer than until a condition holds."""
         end = self.now + milliseconds
         while self._events and self._events[0][0] <= end:
-            self.now, _, event, arguments = heappop(self._events)
+            due, _, event, arguments = heappop(self._events)
+            self.now = max(self.now, due)  # A slow request lets time pass too.
             event(*arguments)
             if self.is_work(event):
                 self.after_event()
             if until():
                 return
-        self.now = end
+        self.now = max(self.now, end)
 
     def is_work(self, event: Callable[..., object]) -> bool:
         """Whether an event is one of the engines or their clients."""

@@ -138,6 +138,10 @@ class Reactor:
         if self.rounds is not None:
             self.rounds.commit_to(aof)
 
+    def check_lease_with(self, check: Callable[[], None]) -> None:
+        """Call this function before each round's replies are sent."""
+        self._sender.check_lease = check
+
     def close_all(self) -> None:
         """Send what the sockets accept, and close them. Listeners close first, so that no client reconnects."""
         self.reception.close()
@@ -380,7 +384,7 @@ class Reactor:
             if self._woken:
                 self._engine.time.catch_up()  # Waiting requests may run now, long after the last round.
             if self.rounds is not None and self._woken:
-                self.rounds.send_ready()
+                self.rounds.send_woken()
             self.end_round()
         finally:
             self._serving = False

@@ -273,9 +273,7 @@ class Reader:
                 batch = min(2 * batch, BATCH)
             else:
                 batch = max(batch // 4, 1)
-                if self._sender.commit is not None:
-                    self._sender.commit()
-                self._sender.send(connection)
+                self._sender.send_early(connection)
             if stopwatch() >= until and not session.closed:
                 self._connections.postponed[session] = None
                 self._connections.watch(connection)

@@ -43,6 +43,8 @@ from shardkv.persist.aof.checksums import FACTOR, RunningChecksum
 from shardkv.persist.aof.flushing import ALWAYS, Flushing
 from shardkv.persist.aof.state import AofState
 from shardkv.replication.replica import ReplicaLink
+from shardkv.state.batch_time import BatchTime
+from shardkv.state.client_pause import FOREVER
 from shardkv.state.replication.held_replies import ReadReply, read_reply, revealed_in
 from shardkv.state.replication.quorum_acks import QuorumAcks
 from shardkv.state.replication.upstream import Upstream
@@ -100,6 +102,9 @@ cdef IntField WRITES = int_field(Stats, b"writes", b"int")
 cdef IntField THREADED_READS = int_field(Stats, b"threaded_reads", b"int")
 cdef IntField THREADED_WRITES = int_field(Stats, b"threaded_writes", b"int")
 cdef ObjectField SOCK = object_field(Connection, b"sock", b"socket.SocketType | SecureSocket")
+cdef IntField LEASE = int_field(BatchTime, b"lease", b"int")
+
+cdef long long NO_LEASE = FOREVER
 cdef object EMPTY = b""
 
 include "rounds_parts/secure.pxi"
@@ -134,7 +139,7 @@ cdef class Rounds(ClientTable):
 
     cdef FastPath fast_path
     cdef FastPathQuorum quorum
-    cdef object engine, config, replication, history, propagation, reactor, connections, sender, stats, locks
+    cdef object engine, config, replication, history, propagation, reactor, connections, sender, stats, locks, time
     cdef list answered, stream, unblocked
     cdef dict woken, postponed
     cdef array wait_counts, wait_seconds  #: The arrays of ``Stats.quorum_waits``.
@@ -171,7 +176,7 @@ cdef class Rounds(ClientTable):
         self.connections = connections
         self.sender = sender
         self.fast_path = fast_path
-        self.locks = engine.sharding.locks
+        self.locks, self.time = engine.sharding.locks, engine.time
         self.reactor = reactor
         self.engine, self.config, self.replication = engine, engine.config, engine.replication
         self.history, self.propagation = engine.replication.history, engine.replication.propagation
@@ -375,14 +380,28 @@ cdef class Rounds(ClientTable):
 
     cdef int end_round(self) except -1:
         """Pass the writes on, and send the replies that are due or wait in sessions. The reactor does what is left."""
-        if not self.send_ready():
-            if self.quorum.holds_replies():
+        cdef bint is_late = self.is_lease_over(self.fast_path.called_python)
+        if is_late or not self.send_ready():
+            if is_late or self.quorum.holds_replies():
                 self.queue_replies()  # A change of the node's state must find the replies in their sessions.
             self.fast_path.called_python = True
             self.reactor.end_round()
         return 0
 
-    cpdef bint send_ready(self) except -1:
+    cdef inline bint is_lease_over(self, bint has_run_python) except -1:
+        """The comparison of ``Bridge.before_replies``. Compiled code that has taken long calls Python, so without that
+        the check at the beginning of the round still holds, and the clock is not read."""
+        if not has_run_python:
+            return False
+        cdef long long lease = field_int(<PyObject *>self.time, LEASE)
+        return lease != NO_LEASE and clock_ms(CLOCK_REALTIME) >= lease
+
+    def send_woken(self):
+        """``send_ready`` outside a round."""
+        if not self.is_lease_over(True):
+            self.send_ready()
+
+    cdef bint send_ready(self) except -1:
         """Do the part of ``end_round`` that needs no Python. Return whether nothing is left."""
         if not (send_stream(self) and write_aof(self)):
             return False

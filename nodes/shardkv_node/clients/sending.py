@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import replace
 from functools import partial
-from math import inf
 from typing import TYPE_CHECKING, Final
 
 from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, join_small, revealed_in
@@ -47,6 +45,7 @@ class Sender:
         self._connections = connections
         self._stream = engine.replication.history.stream.pieces  #: writes not yet sent to replicas
         self.commit: Callable[[], None] | None = None  #: writes the AOF; called before replies are sent
+        self.check_lease: Callable[[], object] = tuple  #: in a cluster, ``Bridge.before_replies``
         self.held: HeldReplies[Connection] = HeldReplies(engine.replication.quorum_acks)
         engine.clients.limits.output.held = self.held.pieces
         self.waits = ReplyWaits(self.held, engine.statistics)
@@ -54,8 +53,9 @@ class Sender:
         self._slow: dict[Connection, tuple[int, float]] = {}
 
     def end_round(self, replicas_first: bool) -> None:
-        """Send the stream, write the AOF, then send the held replies that are due and the replies of this round."""
+        """Check the lease, send the stream, write the AOF, then send the held replies that are due and the new ones."""
         connections = self._connections
+        self.check_lease()
         answered = connections.answered.copy()
         connections.answered.clear()
         if replicas_first:
@@ -79,8 +79,15 @@ class Sender:
                 except Exception as error:
                     self._connections.abort(connection, error)
 
+    def send_early(self, connection: Connection) -> None:
+        """Send the replies to a part of a long pipeline, before the round has ended."""
+        self.check_lease()
+        if self.commit is not None:
+            self.commit()
+        self._send_each([connection])
+
     def send(self, connection: Connection) -> None:
-        """Send a session's replies, or hold them until they are safe."""
+        """Send a session's replies, or hold them until they are safe. The lease must have been checked since."""
         held = self.held
         if not (held.acks.holds or held.queue) or connection.session.is_replica:
             self._send_now(connection)
@@ -193,8 +200,6 @@ class Sender:
         connections, downstream = self._connections, self._engine.replication.downstream
         downstream.flush()
         self.waits.before_order(stopwatch())
-        if order.renewing and not self.held.acks.waits and not any(unanswered()):
-            order = replace(order, until=inf)  # No reply depends on the lease, and none will until it is renewed.
         if order.abandon:
             self._release_slow()
         for connection in self.held.abandoned_by(order, stopwatch(), lambda: self._at_risk(unanswered())):

@@ -40,7 +40,6 @@ from shardkv.cluster.topology.view import ClusterView
 from shardkv.engine.cluster.bridge import Bridge, Clocks
 from shardkv.engine.cluster.progress import ReplicatedData
 from shardkv.engine.engine import Engine
-from shardkv.engine.unanswered import unanswered
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 from shardkv.state.client_pause import FOREVER, Reason
@@ -120,7 +119,6 @@ class ClusterNode:
         self._bridge: Bridge
         self._has_free_slots = False  #: loaded keys are in slots that have no owner
         self._demoting = False  #: writes are paused until nodes.conf says that this node is a replica
-        self._ordering = False  #: a CLUSTER command is running
         self._progress_needed = trio.Event()
         self.redial: Callable[[], None] = lambda: None  #: replaces the link to the primary
         self._names = NameServers(lambda places: self._submit(Resolved(places)), log)
@@ -220,7 +218,9 @@ class ClusterNode:
         self._proxy = self._engine.proxy
         self._proxy.configure()
         links.serve(self._proxy.transactions)
-        self._bridge = Bridge(self._engine, self.machine, self.driver, self._data, Clocks(self._clock, clock.unix_ms))
+        clocks = Clocks(self._clock, clock.unix_ms, self._clock.to_stopwatch)
+        self._bridge = Bridge(self._engine, self.machine, self.driver, self._data, self._reactor, clocks)
+        self._reactor.check_lease_with(self._bridge.before_replies)
         if view.newborn:
             self._file.write(self.machine.view, urgent=True)  # the newborn mark applies to the first start only
         self._engine.sharding.migrating_keys.route(bytes(len(self._engine.sharding.served)))
@@ -359,7 +359,6 @@ class ClusterNode:
         return Rest(every=SLOWEST_PROGRESS / 2, under_requests=renewal) if self._bridge.rests else HAS_WORK
 
     def _after_events(self, has_news: bool) -> None:
-        self._bridge.follow_lease()
         if has_news or (self._bridge.rests and not self.machine.steady):
             wake_jobs()
 
@@ -488,17 +487,12 @@ class ClusterNode:
 
     def _await_copies(self, order: AwaitCopies) -> None:
         """Hold replies until these copies acknowledge, and the lease proves that no other node led meanwhile."""
-        self._bridge.write_slot_state()
         if self.machine.is_admitting:
             self._report_progress_soon()
         before = self._engine.replication.quorum_acks.order
         if replace(order, serial=before.serial, until=before.until) != before:
             wake_jobs()
-        until = self._clock.to_stopwatch(order.until)
-        # A CLUSTER command that takes the node's slots away has exposed no write, and gets its reply.
-        self._reactor.await_copies(
-            replace(order, until=until), partial(unanswered, self._engine.context, running=not self._ordering)
-        )
+        self._bridge.await_copies(order)
 
     def _count_keys(self, slots: int) -> None:
         """Report which of these foreign slots hold keys. During loading, ``claim_loaded`` does that later."""
@@ -536,17 +530,13 @@ class ClusterNode:
     def order(self, order: AdminCommand) -> Reply:
         """Execute a CLUSTER command that changes state and return its reply."""
         if type(order) is SendPublish:
-            self._published.add(order)
+            self._bridge.for_command(self._published.add, order)
             return CONGESTED if self._is_congested(sharded=order.sharded) else OK
         return self.reset.perform(order, self._reset_view) if type(order) is ResetNode else self._give_order(order)
 
     def _give_order(self, order: AdminCommand) -> Reply:
         bus_effects = self.driver.bus_effects
-        self._ordering = True
-        try:
-            reply = self._bridge.order(order)
-        finally:
-            self._ordering = False
+        reply = self._bridge.order(order)
         if self.machine.failover_pending:
             self._progress_needed.set()
             self._reactor.yield_soon()
@@ -607,7 +597,7 @@ class ClusterNode:
 
     def settle(self) -> None:
         """See ``ClusterPort``."""
-        self._file.settle()
+        self._bridge.for_command(self._file.settle)
         if not self.driver.persisted:
             raise ReplyError("ERR The cluster config file can't be updated. Check the server logs.")
 

@@ -119,6 +119,7 @@ class ClusterDriver:
         self._gather = gather
         self._stagger = stagger
         self._after_events = after_events
+        self.on_handled: Callable[[], object] = tuple  #: is called before ``after_events``
         self._has_news = False
         self._events: deque[Event] = deque()
         self._busy = False
@@ -189,6 +190,7 @@ class ClusterDriver:
         if self._sleeps_until and self._machine.deadline != self._sleeps_until:
             self._set_alarm()
         has_news, self._has_news = self._has_news, False
+        self.on_handled()
         self._after_events(has_news)
         return answers
 

@@ -3,25 +3,36 @@
 The machine learns of the engine's data by ``Progress``. That is reported regularly, and before each event or order that
 would do harm with an older report. The engine learns of the machine's lease, of its slot state and of a failover's
 pause. There is no I/O here, and the clocks are arguments.
+
+A request can outlast the lease, and its reply must then wait for a renewal, or never leave. ``before_replies`` alone
+decides that, when no request is running and all replies are in their sessions. So it does not matter which way a
+request has taken. If the engine notices the end of the lease sooner, it only postpones further requests until then.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+from math import inf
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeVar
 
 from ...cluster.bus.messages import needs_current_offset
 from ...cluster.events import Event, Progress, Received, Tick
+from ...state.client_pause import FOREVER, Reason
+from ..unanswered import unanswered
 from .failover_pause import FailoverPause
 
 if TYPE_CHECKING:
+    from ...cluster.effects import AwaitCopies
     from ...cluster.machine import ClusterMachine
     from ...cluster.orders import AdminCommand
     from ...resp.replies import Reply
+    from ...state.session import Session
     from ..engine import Engine
 
 #: The seconds that stand for a lease without an end.
 _FOREVER_SECONDS: Final = 1e9
+_Result = TypeVar("_Result")
 
 
 class Data(Protocol):
@@ -39,7 +50,9 @@ class Data(Protocol):
 
 
 class Driver(Protocol):
-    """Runs the machine, performs its effects, and then calls ``Bridge.follow_lease``."""
+    """Runs the machine, and performs its effects."""
+
+    on_handled: Callable[[], object]  #: The driver calls this whenever it has handled all events.
 
     def submit(self, event: Event) -> object:
         """Handle an event."""
@@ -48,29 +61,49 @@ class Driver(Protocol):
         """Handle an order, and return its reply."""
 
 
+class Replies(Protocol):
+    """Sends the replies at the end of each round, and calls ``Bridge.before_replies`` first."""
+
+    def await_copies(self, order: AwaitCopies, unanswered: Callable[[], Iterable[Session]]) -> None:
+        """Change what replies wait for. If some will never be safe, disconnect their clients and the unanswered."""
+
+    def request_end_of_round(self) -> None:
+        """End a round soon, even if it has no replies."""
+
+
 class Clocks(NamedTuple):
-    """The machine's time in seconds, and the engine's in Unix milliseconds."""
+    """The machine's time in seconds, the engine's in Unix milliseconds, and a conversion of the first to the engine's
+    stopwatch."""
 
     machine: Callable[[], float]
     engine: Callable[[], int]
+    to_stopwatch: Callable[[float], float]
 
 
 class Bridge:
     """Connects one machine with one engine, which has joined the cluster."""
 
-    def __init__(self, engine: Engine, machine: ClusterMachine, driver: Driver, data: Data, clocks: Clocks) -> None:
+    def __init__(
+        self, engine: Engine, machine: ClusterMachine, driver: Driver, data: Data, replies: Replies, clocks: Clocks
+    ) -> None:
         assert engine.proxy is not None
         self._engine = engine
         self._machine = machine
         self._driver = driver
         self._data = data
+        self._replies = replies
         self._clocks = clocks
+        self._time = engine.time
+        self._late_orders: list[AwaitCopies] = []  #: They have come during a request, and wait for its reply.
+        self._is_in_request = False  #: The machine works for a command inside a transaction or a script.
+        self._postpones = False  #: Requests wait for ``before_replies``.
         self._pause = FailoverPause(engine.context, engine.proxy.transactions)
         self._passed_lease: float | None = None  #: The end of the lease that the engine got last.
         self._tended_offset = 0
         self.write_slot_state = data.write_slot_state
         self.rests = False  #: ``tend`` is called seldom, because the node is steady.
         self.is_idle = False  #: The node also has had no write since the call of ``tend`` before the last.
+        driver.on_handled = self._follow_lease
 
     # ---- for the machine
 
@@ -86,9 +119,18 @@ class Bridge:
         """Give the machine a CLUSTER command, and return its reply."""
         if self.rests and self._data.offset != self._tended_offset:
             self.report()
-        reply = self._driver.order(order)
+        reply = self.for_command(self._driver.order, order)
         self.write_slot_state()
         return reply
+
+    def for_command(self, work: Callable[..., _Result], *arguments: object) -> _Result:
+        """Call a function that lets the machine work while a command is running."""
+        outer = self._is_in_request
+        self._is_in_request = bool(self._engine.context.inside) or self._engine.scripts.running is not None
+        try:
+            return work(*arguments)
+        finally:
+            self._is_in_request = outer
 
     def report(self) -> None:
         """Tell the machine of the data as they are now."""
@@ -120,20 +162,53 @@ class Bridge:
 
     # ---- the lease
 
-    def follow_lease(self) -> None:
-        """Pass on a lease that has changed. Call this after the machine's events, because the next request may be
-        slow, and the one after it must find the lease over."""
+    def _follow_lease(self) -> None:
+        """Pass on a lease that has changed. That cannot wait for ``tend``, because the next request may be slow."""
         if self._machine.leased_until != self._passed_lease:
             self._renew_lease()
 
     def lease_over(self) -> None:
-        """Renew a lease that has run out in the engine. If the machine's has too, let the machine stop the node from
-        serving: a primary is then in a minority, and a replica's data are too stale."""
-        if self._engine.scripts.running is not None:
-            return  # A script runs to its end. The lease is checked again before its reply is sent.
+        """The engine's time has passed the lease that it knows."""
         if not self._pass_lease_on():
-            self._engine.time.lease = 1 << 62  # the machine now decides when to resume
+            self._postpone_requests()
+
+    def await_copies(self, order: AwaitCopies) -> None:
+        """Perform ``AwaitCopies``, but not before a running transaction or script has its reply."""
+        self.write_slot_state()
+        if self._late_orders or (self._is_in_request and (order.abandon or order.refusal or order.renewing)):
+            self._late_orders.append(order)
+            self._postpone_requests()
+        else:
+            self._apply(order)
+
+    def before_replies(self) -> None:
+        """Check the lease. If it is over, the machine makes a primary's replies wait, or has their clients
+        disconnected. A replica stops serving reads."""
+        if self._clocks.engine() < self._time.lease and not (self._postpones or self._late_orders):
+            return
+        if self._engine.scripts.running is not None:
+            return  # A busy script runs to its end, and other clients only get BUSY.
+        while self._late_orders:
+            self._apply(self._late_orders.pop(0))
+        if self._clocks.engine() >= self._time.lease and not self._pass_lease_on():
+            self._time.lease = FOREVER  # The machine now decides when to resume.
             self._driver.submit(Tick())
+        if self._postpones:
+            self._postpones = False
+            self._engine.readiness.unpause(Reason.LEASE)
+        self._replies.request_end_of_round()  # for the clients that this has woken
+
+    def _postpone_requests(self) -> None:
+        self._replies.request_end_of_round()
+        if self._engine.scripts.running is None and not (self._postpones or self._engine.readiness.is_replica):
+            self._postpones = True
+            self._engine.readiness.pause(FOREVER, False, Reason.LEASE)
+
+    def _apply(self, order: AwaitCopies) -> None:
+        ctx, until = self._engine.context, self._clocks.to_stopwatch(order.until)
+        if order.renewing and not self._engine.replication.quorum_acks.waits and not any(unanswered(ctx)):
+            until = inf  # No reply depends on the lease, and none will until it is renewed.
+        self._replies.await_copies(replace(order, until=until), lambda: unanswered(ctx))
 
     def _renew_lease(self) -> None:
         """Pass the lease on while the cluster is up. Once it is down, the machine decides when to resume."""
@@ -144,6 +219,6 @@ class Bridge:
         """Give the end of the lease to the engine, and return whether it is still ahead."""
         self._passed_lease = self._machine.leased_until
         left = self._passed_lease - self._clocks.machine()
-        self._engine.time.lease = self._clocks.engine() + int(min(left, _FOREVER_SECONDS) * 1000)
+        self._time.lease = self._clocks.engine() + int(min(left, _FOREVER_SECONDS) * 1000)
         self._engine.sharding.replica_reads.bound(late=left <= 0)
         return left > 0

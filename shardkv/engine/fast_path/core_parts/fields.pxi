@@ -13,7 +13,7 @@ cdef struct SessionFields:
 cdef struct ContextFields:
     IntField dirty, inside
     ListField words
-    ObjectField session, db, command, client, requester
+    ObjectField session, db, command, client
     OptionalListField effects
 cdef struct MessagesFields:
     BoolField round_open
@@ -64,7 +64,6 @@ CONTEXT.inside = int_field(Context, b"inside", b"int")
 CONTEXT.command = object_field(Context, b"command", b"Command")
 CONTEXT.words = list_field(Context, b"words", b"list[bytes]")
 CONTEXT.client = object_field(Context, b"client", b"Session | None")
-CONTEXT.requester = object_field(Context, b"requester", b"Session | None")
 MESSAGES.held = object_field(Messages, b"held", b"Session | None")
 MESSAGES.channels = object_field(Messages, b"channels", b"Channels[Session]")
 MESSAGES.tracking = object_field(Messages, b"tracking", b"InvalidationTable")

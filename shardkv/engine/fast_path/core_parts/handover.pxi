@@ -137,8 +137,6 @@ cdef int finish_turn(FastPath fast_path, Turn *turn) except -1:
     """End a client's turn: update its session, and tell the host if the session has replies."""
     sync_session(fast_path, turn)
     field_set_int(turn.session, SESSION.last_seen, fast_path.engine_now)
-    if field_get(<PyObject *>fast_path.context, CONTEXT.requester) != Py_None:
-        field_set(<PyObject *>fast_path.context, CONTEXT.requester, None)
     if turn.spilled or field_bool(turn.session, SESSION.ends):
         spill(fast_path, turn)
         if not turn.handed_over and turn.owner != Py_None:

@@ -91,7 +91,6 @@ cdef int invoke(FastPath fast_path, Turn *turn, CommandEntry cmd, list words) ex
     field_set(context, CONTEXT.command, cmd.command)
     field_set_list(context, CONTEXT.words, words)
     field_set(context, CONTEXT.client, <object>session)
-    field_set(context, CONTEXT.requester, <object>session)  # ``finish_turn`` clears the requester.
     field_set_str(session, SESSION.last_command, cmd.name)
     field_add(session, SESSION.commands, 1)
     field_add(db, DB_REQUESTS, 1)
