@@ -48,6 +48,10 @@ def test_a_dial_that_hangs_is_given_up_although_gossip_shows_that_the_peer_runs(
     MixedLife(776788840).live()
 
 
+def test_a_forced_successor_takes_no_lease_from_a_pause_for_another_replica():
+    SmallLife(437537765).live()
+
+
 def test_a_forced_successor_loses_only_the_writes_to_slots_that_it_takes_back():
     SmallLife(971980561).live()
 

@@ -176,8 +176,8 @@ def send_paused_offset(core: Core) -> None:
 def receive_paused(core: Core, header: Header) -> None:
     """Record the primary's final offset if the header has the PAUSED flag, or give up if the primary has resumed its
     writes (``_has_lost_successor``). After a late win, the other copies would be ahead and need a full sync."""
-    if core.manual.until is None:
-        return
+    if core.manual.until is None or (core.manual.ordered and core.manual.target is None):
+        return  # With FORCE the pause is another replica's, and may end at any moment.
     if not header.mflags & PAUSED:
         # Soon after the offset, a header without the flag may be an older one that came by the other link.
         target, is_late = core.manual.target, core.now >= core.manual.target_at + core.settings.node_timeout * SILENCE
