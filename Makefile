@@ -77,6 +77,11 @@ tools: setup
 servers: tools $(VENV)/.group-test-all
 	@$(BIN)/python -m tests.support.oracle
 
+# With SHARDKV_REQUIRE_NAMESPACES=1 this fails if the tests of partitions cannot run.
+.PHONY: namespaces
+namespaces: setup
+	@$(BIN)/python -m tests.support.namespaces
+
 .PHONY: browser
 browser: setup
 	@$(BIN)/python -m tests.support.browser_tools
@@ -126,7 +131,7 @@ test: tools ## five minutes: all checks, and a sample of every kind of test
 test-all: test test-extended ## everything that must pass before a commit lands
 
 .PHONY: test-extended
-test-extended: servers browser ## all other tests but the long ones, also with other servers, a wheel, the browser and sanitizers
+test-extended: namespaces servers browser ## all other tests but the long ones, also with other servers, a wheel, the browser and sanitizers
 	$(SUITE) -m "not long and (extended or not sample)" tests/pythons tests/sanitizers $(TESTS) $(ARGS)
 	SHARDKV_PURE=1 $(SUITE) -m "not long and not extended" $(PURE_TESTS) $(ARGS)
 
@@ -179,7 +184,8 @@ lives: setup ## long random lives of a simulated cluster, with new seeds; ARGS="
 	$(BIN)/python -m tests.sim.lives $(ARGS)
 
 .PHONY: search
-search: ## what CI leaves out: new seeds, the other Pythons, the lives, the models and the long tests (hours)
+search: export SHARDKV_REQUIRE_NAMESPACES := 1
+search: namespaces ## what CI leaves out: new seeds, the other Pythons, the lives, the models and the long tests (hours)
 	$(MAKE) --no-print-directory --keep-going test-all pythons properties lives model sim-long wire-long types-long faults
 
 .PHONY: compat
@@ -203,7 +209,7 @@ types-long: servers ## the tests of the built-in types, and the comparisons with
 	$(PYTEST) -m long tests/types tests/compat $(ARGS)
 
 .PHONY: faults
-faults: servers ## crash tests of file operations, and lost writes compared with Redis Cluster (minutes)
+faults: namespaces servers ## crash tests of file operations, and lost writes compared with Redis Cluster (minutes)
 	$(PYTEST) -m long tests/faults tests/unit $(ARGS)
 	$(BIN)/python -m tests.faults.boundaries
 	$(BIN)/python -m tests.faults.crossings

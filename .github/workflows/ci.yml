@@ -16,13 +16,16 @@ jobs:
   # All checks and tests. They run earlier releases too, so they need the whole history.
   ci:
     runs-on: ubuntu-24.04
-    container: python:3.11-bookworm
+    container:
+      image: python:3.11-bookworm
+      options: --privileged  # The tests of partitions make network namespaces.
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
+      - run: apt-get update && apt-get install -y iproute2
       - run: bash .ci/run
 
   # What docs/using.md says works on every platform, from an installed package.

@@ -10,14 +10,24 @@ permissions:
   contents: read
 
 jobs:
-  # The tests run earlier releases too, so they need the whole history.
+  # Each target of `make search` has a job, and so its own limit of six hours. The tests run earlier releases too, so they
+  # need the whole history.
   search:
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [test-all, pythons, properties, lives, model, sim-long, wire-long, types-long, faults]
+    env:
+      SHARDKV_REQUIRE_NAMESPACES: "1"
     runs-on: ubuntu-24.04
-    container: python:3.11-bookworm
+    container:
+      image: python:3.11-bookworm
+      options: --privileged  # The tests of partitions make network namespaces.
     timeout-minutes: 360
     steps:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
-      - run: make search
+      - run: apt-get update && apt-get install -y iproute2
+      - run: make namespaces ${{ matrix.target }}

@@ -1,6 +1,7 @@
 """Network namespaces for tests.
 
-They need Linux, iproute2 and the permission to create namespaces; ``why_not`` reports what is missing.
+They need Linux, iproute2 and the permission to create namespaces; ``why_not`` reports what is missing. The tests that
+need them are then left out, unless the variable ``SHARDKV_REQUIRE_NAMESPACES`` is set, as in CI and ``make search``.
 
 ``Network`` bridges the namespaces ``left``, ``right`` and optionally more, and can partition them. A partition silently
 drops packets, like a dead switch: no connection is reset and no interface goes down. ``Containers`` gives each host a
@@ -13,6 +14,7 @@ import ctypes
 import os
 import shutil
 import subprocess
+import sys
 from collections.abc import Container, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from functools import cache
@@ -56,9 +58,15 @@ def _inside(space: str) -> Iterator[None]:
         os.close(home)
 
 
-@cache
 def why_not() -> str:
-    """Why there can be no such network on this machine; empty if there can."""
+    """Why there can be no such network on this machine; empty if there can. Exits instead if it is required."""
+    if (missing := _missing()) and os.environ.get("SHARDKV_REQUIRE_NAMESPACES"):
+        sys.exit(f"SHARDKV_REQUIRE_NAMESPACES is set, and each test of a partition {missing}")
+    return missing
+
+
+@cache
+def _missing() -> str:
     if shutil.which("ip") is None:
         return "needs ip (Debian: iproute2)"
     try:
@@ -213,3 +221,8 @@ class Containers(_Spaces):
     def reach(self) -> AbstractContextManager[None]:
         """Sockets that this thread opens are on the same network."""
         return _inside(self._between)
+
+
+if __name__ == "__main__":
+    if reason := why_not():
+        print(f"The tests of partitions are left out: each {reason}")
