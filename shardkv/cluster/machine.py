@@ -322,7 +322,7 @@ class ClusterMachine:
         return may_ask_for_sync(self._core)
 
     @property
-    def leased_until(self) -> float:
+    def serves_until(self) -> float:
         """The time until which this node may serve. For a primary that concerns its slots, and for a replica reads."""
         core = self._core
         return accepts_requests_until(core) if core.needs_lease else readable_until(core)

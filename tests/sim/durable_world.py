@@ -445,7 +445,7 @@ class DurableWorld(Cluster):
         now = self.now + host.skew
         return (
             not view.doubted >> key & 1
-            and now < host.machine.leased_until
+            and now < host.machine.serves_until
             and not (store.quorum_acks.order.refuses_all or store.quorum_acks.order.renewing)
             and self.now >= store.frozen_until
         )

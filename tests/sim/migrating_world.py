@@ -189,7 +189,7 @@ class MigratingWorld(DurableWorld):
         view = host.routed
         if host.machine is None or view is None or view.me.is_replica or view.doubted >> slot & 1:
             raise Broken
-        if self.now + host.skew >= host.machine.leased_until or self.stores[name].quorum_acks.order.refusal:
+        if self.now + host.skew >= host.machine.serves_until or self.stores[name].quorum_acks.order.refusal:
             raise Broken
         if asker.write and self.now < host.paused_until:
             raise Broken

@@ -10,7 +10,7 @@ from shardkv.cluster import busy
 from shardkv.cluster.bus.messages import Ping, StepAside
 from shardkv.cluster.events import Hinted
 from shardkv.cluster.orders import Failover, SendPublish
-from shardkv.cluster.quorum.leading import has_leadership, leads_until
+from shardkv.cluster.quorum.leading import granted_by_acceptors_until, has_leadership
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.durable_world import DurableWorld
 from tests.sim.outages.world import HOSTS, OutageWorld
@@ -193,7 +193,7 @@ def test_a_longer_node_timeout_does_not_extend_a_lease_that_was_granted_before(s
     world.partition(*([name] for name in HOSTS))
     world.reconfigure("n0", node_timeout=10 * NODE_TIMEOUT)
     core = world.machine("n0")._core
-    assert core.now < leads_until(core) < core.now + NODE_TIMEOUT
+    assert core.now < granted_by_acceptors_until(core) < core.now + NODE_TIMEOUT
 
 
 def test_a_lone_primary_that_meets_a_node_which_cannot_reach_it_refuses_after_one_node_timeout(seed):

@@ -24,7 +24,7 @@ def readers(world: DurableWorld, key: int) -> list[str]:
         if host.machine is None or view is None or view.state != "ok" or not view.me.is_replica:
             continue
         owner = view.owner_of(key)
-        may = world.now + host.skew < host.machine.leased_until and not world.is_frozen(name)
+        may = world.now + host.skew < host.machine.serves_until and not world.is_frozen(name)
         if may and owner is not None and owner.id == view.me.primary:
             found.append(name)
     return found
@@ -70,7 +70,7 @@ def test_replicas_answer_nearly_always_while_all_is_well(pairs: Cluster) -> None
     for _ in range(100):
         pairs.write("n0")
         pairs.wait(0.03)
-        assert all(pairs.now < pairs.machine(name).leased_until for name in ("n3", "n4", "n5"))
+        assert all(pairs.now < pairs.machine(name).serves_until for name in ("n3", "n4", "n5"))
     pairs.crash("n0")
     pairs.wait(LAG)
-    assert pairs.now >= pairs.machine("n3").leased_until
+    assert pairs.now >= pairs.machine("n3").serves_until

@@ -38,7 +38,7 @@ def slow_down(world: ElectedWorld, primary: Member, seconds: float) -> None:
 
     def sink(database: object, words: list[bytes]) -> None:
         if left and words[0].upper() in (b"SET", b"MSET") and b"slow" in words:
-            world.stand_still(primary, primary.host.machine.leased_until - world.cluster.now + left.pop())
+            world.stand_still(primary, primary.host.machine.serves_until - world.cluster.now + left.pop())
 
     primary.engine.replication.propagation.sinks.append(sink)
 

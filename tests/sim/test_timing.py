@@ -39,7 +39,7 @@ def pauses(times):
 def test_a_lease_ends_well_before_the_voters_promise(seed):
     world = one_shard(seed)
     world.isolate("n0")
-    promises, end = world.machine("n1")._core.promises, world.machine("n0").leased_until
+    promises, end = world.machine("n1")._core.promises, world.machine("n0").serves_until
     assert promises.reason_to_refuse(world.id("n0"), world.id("n1"), end + 0.04 * NODE_TIMEOUT)
 
 
@@ -47,7 +47,7 @@ def test_a_lease_always_outlasts_a_silence_of_half_a_node_timeout(seed):
     world = one_shard(seed)
     for _ in range(30):
         world.wait(0.1 * NODE_TIMEOUT)
-        assert world.machine("n0").leased_until > world.now + world.hosts["n0"].skew + 0.5 * NODE_TIMEOUT
+        assert world.machine("n0").serves_until > world.now + world.hosts["n0"].skew + 0.5 * NODE_TIMEOUT
 
 
 def test_a_voter_does_not_ping_nodes_that_speak_by_themselves(seed):
@@ -119,7 +119,7 @@ def test_the_first_answers_after_a_new_timeout_count(seed):
     world = OutageWorld(seed, quorum=True)
     world.reconfigure("n0", node_timeout=10)
     world.wait(0.03)
-    assert world.machine("n0").leased_until > world.now + world.hosts["n0"].skew + 9
+    assert world.machine("n0").serves_until > world.now + world.hosts["n0"].skew + 9
 
 
 def test_a_tiny_lag_limit_causes_no_flood_of_requests(seed):

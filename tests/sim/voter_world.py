@@ -36,7 +36,7 @@ class VoterWorld(Cluster):
         host = self.hosts[name]
         if host.machine is None or host.routed is None or host.routed.state != "ok" or self.now < host.paused_until:
             return 0
-        return host.routed.me.slots if self.now + host.skew < host.machine.leased_until else 0
+        return host.routed.me.slots if self.now + host.skew < host.machine.serves_until else 0
 
     def writer(self, slot: int = 0) -> str | None:
         return next((name for name in self.hosts if self.writable(name) >> slot & 1), None)

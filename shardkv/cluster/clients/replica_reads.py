@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..bus.messages import OffsetReply, OffsetRequest
-from ..leases.write_lease import leased_until
+from ..leases.write_lease import granted_by_majority_until
 from ..timing import RENEWAL, SHORTEST_PAUSE
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ def lag_deadline(core: Core) -> float:
 
 def receive_offset_request(core: Core, request: OffsetRequest, link: int) -> None:
     """Reply to a replica's request for this primary's offset."""
-    if core.view.me.owns_slots and core.view.state == "ok" and core.now < leased_until(core):
+    if core.view.me.owns_slots and core.view.state == "ok" and core.now < granted_by_majority_until(core):
         core.send(link, OffsetReply(core.header, request.sent))
 
 

@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING
 
 from ..phases import IS_LOADING, JUST_STARTED, NO_REASON, Phase, Reason, ReasonCode, Standing
 from ..quorum.leading import awaits_replicas, has_leadership
-from ..quorum.lease import leads_until
+from ..quorum.lease import granted_by_acceptors_until
 from ..quorum.replies import TOO_FEW_REPLICAS
-from .write_lease import leased_until
+from .write_lease import granted_by_majority_until
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -44,7 +44,7 @@ def obstacle_to_acting(core: Core, now: float, *, for_clients: bool) -> Standing
         return None
     if core.comparison.pending:
         return Standing(Phase.COMPARING, core.comparison.reason or JUST_STARTED)
-    if not (_keeps_clients(core) if for_clients else now < leased_until(core)):
+    if not (_keeps_clients(core) if for_clients else now < granted_by_majority_until(core)):
         return Standing(Phase.AWAITING_LEASE, NO_LEASE)
     reason = _why_no_set(core) if for_clients else _why_no_leadership(core, now)
     return Standing(Phase.AWAITING_LEADERSHIP, reason) if reason else None
@@ -70,7 +70,7 @@ def _why_no_set(core: Core) -> Reason:
 def _why_no_leadership(core: Core, now: float) -> Reason:
     """A new leader needs its replicas for its first in-sync set, so it is confirmed before it has recorded one."""
     lead = core.as_primary.leadership
-    is_missing = core.settings.quorum and not (now < leads_until(core) if lead.recorded else lead.term)
+    is_missing = core.settings.quorum and not (now < granted_by_acceptors_until(core) if lead.recorded else lead.term)
     return NO_LEADERSHIP if is_missing else NO_REASON
 
 

@@ -20,7 +20,7 @@ from ..bus.messages import Header
 from ..topology.leaders import has_successor
 from ..topology.nodes import FAILING, MASTER, MYSELF, Node, NodeId
 from ..voters.ballots import open_vote
-from ..voters.leases import backed_until, end_of_lease
+from ..voters.leases import end_of_lease, granted_by_voters_until
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -67,17 +67,21 @@ def distrusts(core: Core, header: Header) -> bool:
     return bool(is_suspected) or has_successor(core, header) or open_vote(core, header.shard_id) > elected_in
 
 
-def leased_until(core: Core) -> float:
+def granted_by_majority_until(core: Core) -> float:
     """When the lease expires unless more pings are answered. Infinite if this primary alone is a majority. Promotion
     also grants a lease."""
-    answered = backed_until(core) if core.view.voter_list.ids else _last_backed(core) + core.settings.node_timeout
+    answered = (
+        granted_by_voters_until(core) if core.view.voter_list.ids else _last_backed(core) + core.settings.node_timeout
+    )
     return max(answered, core.as_primary.leases.granted_until)
 
 
 def is_renewed_since(core: Core, moment: float) -> bool:
     """Whether most voters have extended the lease in answer to a message of this time or a later one."""
     return (
-        backed_until(core) >= end_of_lease(core, moment) if core.view.voter_list.ids else _last_backed(core) >= moment
+        granted_by_voters_until(core) >= end_of_lease(core, moment)
+        if core.view.voter_list.ids
+        else _last_backed(core) >= moment
     )
 
 
@@ -97,4 +101,4 @@ def _last_backed(core: Core) -> float:
 def accepts_requests_until(core: Core) -> float:
     """Until when this primary accepts requests. That may be after the end of its lease, because it then lets
     them wait until the lease is renewed (``quorum/replies.py``)."""
-    return max(leased_until(core), core.replies.asking_until)
+    return max(granted_by_majority_until(core), core.replies.asking_until)

@@ -24,8 +24,8 @@ from .lease import (
     count_answer,
     count_later_answers,
     forget_answers,
+    granted_by_acceptors_until,
     is_agreed,
-    leads_until,
     update_lease,
 )
 from .selection import choose, note_choice, usable
@@ -306,7 +306,11 @@ def cannot_change_set(core: Core) -> bool:
 
 def has_leadership(core: Core) -> bool:
     """Whether a majority has recorded a set of this node, and accepts no other leader yet."""
-    return bool(core.as_primary.leadership.recorded) and core.now < leads_until(core) and not cannot_change_set(core)
+    return (
+        bool(core.as_primary.leadership.recorded)
+        and core.now < granted_by_acceptors_until(core)
+        and not cannot_change_set(core)
+    )
 
 
 def awaits_replicas(core: Core) -> bool:

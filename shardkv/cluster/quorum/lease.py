@@ -74,6 +74,6 @@ def is_up_to_date(core: Core) -> bool:
     )
 
 
-def leads_until(core: Core) -> float:
+def granted_by_acceptors_until(core: Core) -> float:
     """When this leader's lease ends; 0 if it has none."""
     return core.as_primary.backing.until if core.as_primary.leadership.term else 0.0

@@ -21,13 +21,13 @@ from dataclasses import replace
 from math import inf
 from typing import TYPE_CHECKING
 
-from ..leases.write_lease import leased_until
+from ..leases.write_lease import granted_by_majority_until
 from ..phases import Phase, Reason, ReasonCode
 from ..timing import FIRST_REPLY, GATHERING, RENEWAL, SLOW_ANSWER
 from ..voters.acceptors import is_majority_reachable
 from .in_sync import AwaitCopies, Copy
 from .leading import awaits_replicas, cannot_change_set
-from .lease import leads_until
+from .lease import granted_by_acceptors_until
 from .selection import usable
 
 if TYPE_CHECKING:
@@ -79,7 +79,7 @@ def await_copies(core: Core) -> None:
 def _decide_without_quorum(core: Core, last: AwaitCopies) -> AwaitCopies:
     """A primary without replicas cannot be replaced, so an operator can still flush it while it has no lease."""
     view, replies = core.view, core.replies
-    until = leased_until(core) if replies.asking_until else inf
+    until = granted_by_majority_until(core) if replies.asking_until else inf
     replies.due = until if core.now < until < replies.asking_until else inf
     if core.needs_lease and view.state == "ok" and until <= core.now < replies.asking_until:
         return AwaitCopies((), last.serial, until, gathering=True, renewing=True, rests_on_disk=False)
@@ -110,7 +110,7 @@ def _awaited_copies(core: Core) -> tuple[Copy, ...] | None:
 
 def _decide(core: Core, serial: int) -> AwaitCopies:
     replies, (phase, reason), needed = core.replies, core.standing, core.settings.min_replicas
-    copies, until = _awaited_copies(core), leads_until(core)
+    copies, until = _awaited_copies(core), granted_by_acceptors_until(core)
     if copies is not None and core.now < until:
         replies.refuse_at, replies.patient_until = until, 0.0
     elif replies.refuse_at == inf:

@@ -24,7 +24,7 @@ from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 
 from ..bus.messages import Pong, VotersAck, VotersRequest
-from ..leases.write_lease import leased_until
+from ..leases.write_lease import granted_by_majority_until
 from ..quorum.durability import has_stored, learn
 from ..quorum.leading import ask_anew
 from ..retries import next_attempt
@@ -32,7 +32,7 @@ from ..timing import ELECTION_ROUND, GIVE_UP
 from ..topology.nodes import FAILING, HANDSHAKE, NodeId
 from .acceptors import are_majority, next_acceptors
 from .ballots import ballot_refusal, cast_vote
-from .leases import backed_until
+from .leases import granted_by_voters_until
 from .records import ALL_NODES, SWITCHING, VOTERS, VOTERS_MAX, VoterList
 from .state import Change
 
@@ -48,7 +48,7 @@ def adopt_list(core: Core, voters: VoterList) -> None:
     if core.as_id.may_lack_records:
         core.as_primary.leases.limit(-inf)
     elif core.needs_lease:
-        core.as_primary.leases.limit(min(leased_until(core), core.now + core.settings.node_timeout))
+        core.as_primary.leases.limit(min(granted_by_majority_until(core), core.now + core.settings.node_timeout))
     if voters.ids != core.view.voter_list.ids:
         core.log("notice", f"Voters as of epoch {voters.epoch}: {', '.join(voters.ids)}")
     if voters.acceptors not in (core.view.voter_list.acceptors, SWITCHING):
@@ -279,11 +279,11 @@ def _vote(core: Core, proposer: NodeId, epoch: int, theirs: VoterList) -> bool:
 
 def _has_switched(core: Core) -> bool:
     """Whether this node has no lease that rests on an earlier list. It gives one up once the present voters back it."""
-    if core.needs_lease and core.now < backed_until(core):
+    if core.needs_lease and core.now < granted_by_voters_until(core):
         core.as_primary.leases.limit(-inf)
         core.health.assess_at(core.now)
-    leads_until = 0.0 if core.as_primary.backing.is_granted else core.as_primary.backing.until
-    return not core.needs_lease or core.now >= max(core.as_primary.leases.granted_until, leads_until)
+    granted_by_acceptors_until = 0.0 if core.as_primary.backing.is_granted else core.as_primary.backing.until
+    return not core.needs_lease or core.now >= max(core.as_primary.leases.granted_until, granted_by_acceptors_until)
 
 
 def abandon_change(core: Core) -> None:

@@ -51,7 +51,7 @@ def renew_lease(core: Core) -> None:
     _back_myself(core)
     request = LeaseRequest(core.header, core.now, core.settings.node_timeout)
     # The SyncRequest of a leader asks for the lease too.
-    is_leader = core.as_primary.leadership.recorded and core.now < backed_until(core)
+    is_leader = core.as_primary.leadership.recorded and core.now < granted_by_voters_until(core)
     for voter in () if is_leader else view.voter_list.ids:
         core.send_to(voter, request)
     leases.due = next_attempt(core, leases.since)
@@ -71,7 +71,7 @@ def repeat_lease_request(core: Core, voter: Peer) -> None:
 
 def _await_renewal(core: Core) -> None:
     """A primary that has a lease asks only at the regular interval, however late the answers are."""
-    if core.now < backed_until(core):
+    if core.now < granted_by_voters_until(core):
         core.as_primary.leases.due = on_beat(
             core, core.as_primary.leases.asked_at + core.settings.node_timeout * RENEWAL
         )
@@ -112,7 +112,7 @@ def _check_health(core: Core) -> None:
         core.health.assess_at(core.now)
 
 
-def backed_until(core: Core) -> float:
+def granted_by_voters_until(core: Core) -> float:
     """Until when a majority of the present voters backs this primary."""
     held, view = core.as_primary.leases.held, core.view
     ends = sorted((held.get(voter, 0.0) for voter in view.voter_list.ids), reverse=True)

@@ -164,7 +164,7 @@ class Bridge:
 
     def _follow_lease(self) -> None:
         """Pass on a lease that has changed. That cannot wait for ``tend``, because the next request may be slow."""
-        if self._machine.leased_until != self._passed_lease:
+        if self._machine.serves_until != self._passed_lease:
             self._renew_lease()
 
     def lease_over(self) -> None:
@@ -217,7 +217,7 @@ class Bridge:
 
     def _pass_lease_on(self) -> bool:
         """Give the end of the lease to the engine, and return whether it is still ahead."""
-        self._passed_lease = self._machine.leased_until
+        self._passed_lease = self._machine.serves_until
         left = self._passed_lease - self._clocks.machine()
         self._time.lease = self._clocks.engine() + int(min(left, _FOREVER_SECONDS) * 1000)
         self._engine.sharding.replica_reads.bound(late=left <= 0)

@@ -13,7 +13,7 @@ from shardkv.cluster.bus.messages import needs_current_offset
 from shardkv.cluster.clients.routing import RequestTraits, route
 from shardkv.cluster.effects import CountKeys, Fetch, Follow
 from shardkv.cluster.events import Received
-from shardkv.cluster.leases.write_lease import leased_until
+from shardkv.cluster.leases.write_lease import granted_by_majority_until
 from shardkv.cluster.orders import AddSlots, Replicate, SetConfigEpoch
 from shardkv.cluster.quorum.durability import is_fit
 from shardkv.cluster.quorum.in_sync import Copy
@@ -407,7 +407,7 @@ class LivingWorld(MigratingWorld):
         view, order = host.routed, self.stores[host.name].quorum_acks.order
         if host.machine is None or view is None or view.state != "ok" or not view.me.slots:
             return 0, 0.0
-        until = min(leased_until(host.machine._core), order.until) - host.skew
+        until = min(granted_by_majority_until(host.machine._core), order.until) - host.skew
         is_stopped = order.refusal or order.copies is None or not host.paused_until <= self.now < until
         return (0, 0.0) if is_stopped else (view.me.slots & ~(view.doubted | bitmap_of(view.migrating)), until)
 

@@ -14,7 +14,7 @@ from shardkv.cluster import busy
 from shardkv.cluster.bus.messages import needs_current_offset
 from shardkv.cluster.effects import Fetch, Follow
 from shardkv.cluster.events import Hinted, LinkLost, Received
-from shardkv.cluster.leases.write_lease import leased_until
+from shardkv.cluster.leases.write_lease import granted_by_majority_until
 from shardkv.cluster.timing import HINT_INTERVAL, SLOWEST_PROGRESS
 from shardkv.replication.replica import ReplicaLink, Settings, State
 from shardkv.replication.stuck_link import SilenceWatch
@@ -135,7 +135,7 @@ class OutageWorld(MigratingWorld):
             self.safe_writes.append(reply.operation)
 
     def _has_lease(self, host):
-        return self.now + host.skew < leased_until(host.machine._core)
+        return self.now + host.skew < granted_by_majority_until(host.machine._core)
 
     def _has_successor(self, host, key):
         epoch = host.machine.view.me.config_epoch
