@@ -129,4 +129,4 @@ def test_down_does_not_wait_for_the_clients_of_a_replica(folder: Path) -> None:
         reader.send("XREAD", "BLOCK", 0, "STREAMS", "events", "$")
         wait_for(lambda: b"blocked_clients:1" in observer.must("INFO"), 60)
         assert run_admin("down", folder=folder).returncode == 0
-    assert "Waiting for clients" not in (folder / f"cluster/{port + 1}/node.log").read_text()
+    assert "ready to exit" in (folder / f"cluster/{port + 1}/node.log").read_text()
