@@ -530,7 +530,7 @@ class ClusterNode:
     def order(self, order: AdminCommand) -> Reply:
         """Execute a CLUSTER command that changes state and return its reply."""
         if type(order) is SendPublish:
-            self._bridge.for_command(self._published.add, order)
+            self._published.add(order)
             return CONGESTED if self._is_congested(sharded=order.sharded) else OK
         return self.reset.perform(order, self._reset_view) if type(order) is ResetNode else self._give_order(order)
 
@@ -597,7 +597,7 @@ class ClusterNode:
 
     def settle(self) -> None:
         """See ``ClusterPort``."""
-        self._bridge.for_command(self._file.settle)
+        self._file.settle()
         if not self.driver.persisted:
             raise ReplyError("ERR The cluster config file can't be updated. Check the server logs.")
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from math import inf
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 from ...cluster.bus.messages import needs_current_offset
 from ...cluster.events import Event, Progress, Received, Tick
@@ -32,7 +32,6 @@ if TYPE_CHECKING:
 
 #: The seconds that stand for a lease without an end.
 _FOREVER_SECONDS: Final = 1e9
-_Result = TypeVar("_Result")
 
 
 class Data(Protocol):
@@ -95,7 +94,6 @@ class Bridge:
         self._clocks = clocks
         self._time = engine.time
         self._late_orders: list[AwaitCopies] = []  #: They have come during a request, and wait for its reply.
-        self._is_in_request = False  #: The machine works for a command inside a transaction or a script.
         self._postpones = False  #: Requests wait for ``before_replies``.
         self._pause = FailoverPause(engine.context, engine.proxy.transactions)
         self._passed_lease: float | None = None  #: The end of the lease that the engine got last.
@@ -119,18 +117,9 @@ class Bridge:
         """Give the machine a CLUSTER command, and return its reply."""
         if self.rests and self._data.offset != self._tended_offset:
             self.report()
-        reply = self.for_command(self._driver.order, order)
+        reply = self._driver.order(order)
         self.write_slot_state()
         return reply
-
-    def for_command(self, work: Callable[..., _Result], *arguments: object) -> _Result:
-        """Call a function that lets the machine work while a command is running."""
-        outer = self._is_in_request
-        self._is_in_request = bool(self._engine.context.inside) or self._engine.scripts.running is not None
-        try:
-            return work(*arguments)
-        finally:
-            self._is_in_request = outer
 
     def report(self) -> None:
         """Tell the machine of the data as they are now."""
@@ -175,7 +164,8 @@ class Bridge:
     def await_copies(self, order: AwaitCopies) -> None:
         """Perform ``AwaitCopies``, but not before a running transaction or script has its reply."""
         self.write_slot_state()
-        if self._late_orders or (self._is_in_request and (order.abandon or order.refusal or order.renewing)):
+        is_in_request = self._engine.context.inside or self._engine.scripts.running is not None
+        if self._late_orders or (is_in_request and (order.abandon or order.refusal or order.renewing)):
             self._late_orders.append(order)
             self._postpone_requests()
         else:

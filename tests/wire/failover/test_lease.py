@@ -53,16 +53,17 @@ def test_a_write_gets_its_turn_in_a_series_of_slow_reads(durability):
         assert ([reader.read() for _ in range(3)], writer.read()) == ([0, 1, 1], 1)
 
 
-@pytest.mark.parametrize("in_multi", [False, True])
-def test_a_primary_that_is_replaced_during_a_slow_write_does_not_acknowledge_it(in_multi):
+@pytest.mark.parametrize("next_in_multi", [None, "PING", "CLUSTER SAVECONFIG", "CONFIG SET cluster-migration-barrier 2"])
+def test_a_primary_that_is_replaced_during_a_slow_write_does_not_acknowledge_it(next_in_multi):
+    """Some commands run the cluster machine, which then notices the end of the lease before EXEC has its reply."""
     script = ("EVAL", f"redis.log(redis.LOG_WARNING, 'spinning') {SPIN} return redis.call('INCR', KEYS[1])", 1, "b")
     with shardkv.Cluster(shards=1, replicas=2, cluster_node_timeout=2000, busy_reply_threshold=60_000) as cluster:
         primary, reply = cluster.primary_of("b"), None
         replicas = cluster.replicas_of(primary)
         with Client(primary.host, primary.port, timeout=60) as client:
-            if in_multi:
-                assert client.pipeline([("MULTI",), script]) == ["OK", "QUEUED"]
-            client.send(*(["EXEC"] if in_multi else script))
+            if next_in_multi:
+                assert client.pipeline([("MULTI",), script, next_in_multi.split()]) == ["OK", "QUEUED", "QUEUED"]
+            client.send(*(["EXEC"] if next_in_multi else script))
             wait_for(lambda: "spinning" in primary.log, 30)
             primary.pause()
             [heir] = wait_for(lambda: [node for node in replicas if says(node, "INFO replication", "role:master")], 60)
