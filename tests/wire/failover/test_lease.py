@@ -53,7 +53,9 @@ def test_a_write_gets_its_turn_in_a_series_of_slow_reads(durability):
         assert ([reader.read() for _ in range(3)], writer.read()) == ([0, 1, 1], 1)
 
 
-@pytest.mark.parametrize("next_in_multi", [None, "PING", "CLUSTER SAVECONFIG", "CONFIG SET cluster-migration-barrier 2"])
+@pytest.mark.parametrize(
+    "next_in_multi", [None, "PING", "CLUSTER SAVECONFIG", "CONFIG SET cluster-migration-barrier 2"]
+)
 def test_a_primary_that_is_replaced_during_a_slow_write_does_not_acknowledge_it(next_in_multi):
     """Some commands run the cluster machine, which then notices the end of the lease before EXEC has its reply."""
     script = ("EVAL", f"redis.log(redis.LOG_WARNING, 'spinning') {SPIN} return redis.call('INCR', KEYS[1])", 1, "b")
