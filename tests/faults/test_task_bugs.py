@@ -10,6 +10,7 @@ from urllib.request import ProxyHandler, build_opener
 
 import pytest
 
+from shardkv.cluster.clients.front import FRONT_SLOT
 from tests.repository.sources import modules
 from tests.support.any_cluster import ask
 from tests.support.name_server import NameServer
@@ -23,8 +24,8 @@ pytestmark = [pytest.mark.wire, pytest.mark.extended]
 OPTIONS = {"cluster_enabled": "yes", "save": "", "cluster_announce_ip": "kv.test", "cluster_proxy": "yes"}
 #: The first node owns the slot of "b", and the second that of "a".
 SLOT_OF_B = 3300
-#: With compiled modules, a thread does the work of these tasks.
-RELAYING = {"Relaying a client", "Relaying requests"}
+#: With compiled modules, a thread does the work of this task.
+RELAYING = {"Relaying requests"}
 
 
 def side_tasks():
@@ -56,6 +57,17 @@ def use_metrics(node):
 def use_endpoint(node):
     with Client(node.host, node.options["endpoint-port"]) as client:
         return client("PING") == "PONG"
+
+
+def change_front(old, new):
+    """Move the front while the other node relays a client, whose connection it must then finish."""
+    soon(partial(use_endpoint, new))
+    with Client(new.host, new.options["endpoint-port"]) as client:
+        client.must("PING")
+        soon(lambda: ask(new, "CLUSTER", "MIGRATION", "IMPORT", FRONT_SLOT, FRONT_SLOT))  # once the last one has ended
+        with pytest.raises(ConnectionError):
+            client.read()
+    soon(lambda: b"endpoint_front:1" not in ask(old, "INFO", "cluster"))
 
 
 def use_debugger(node):
@@ -135,6 +147,8 @@ def test_each_side_task_fails_and_its_feature_works_again(tmp_path, monkeypatch,
         ask(two, "CLUSTER", "MIGRATION", "IMPORT", SLOT_OF_B, SLOT_OF_B)
         soon(lambda: ask(two, "CLUSTER", "COUNTKEYSINSLOT", SLOT_OF_B))
         soon(lambda: ask(one, "GET", "b") and not ask(one, "CLUSTER", "COUNTKEYSINSLOT", SLOT_OF_B))
+        for old, new in 3 * [(two, one), (one, two)]:
+            change_front(old, new)
         two.terminate()
         assert two.process.returncode == 0
         soon(lambda: "No address for seed.test" in one.log and "Running again: Looking up a seed" in one.log)
