@@ -1,4 +1,4 @@
-"""Keeps the import paths of modules that have moved."""
+"""Keeps the import paths of modules and names that have moved."""
 
 from __future__ import annotations
 
@@ -43,3 +43,16 @@ def keep_old_paths(package: str, folder: str, names: Mapping[str, str]) -> None:
 def keep_old_path(old: str, new: str) -> None:
     """The same for one module, by its full names."""
     _OLD_PATHS.new_paths[old] = new
+
+
+def keep_old_names(module: str, *new_homes: str) -> None:
+    """Let a module still offer the names that have moved from it to these modules, which are imported on first use."""
+
+    def find(name: str) -> object:
+        if not name.startswith("_"):
+            for home in map(import_module, new_homes):
+                if name in vars(home):
+                    return vars(home)[name]
+        raise AttributeError(f"module {module!r} has no attribute {name!r}")
+
+    vars(sys.modules[module])["__getattr__"] = find

@@ -6,29 +6,29 @@ import click
 
 from shardkv import __version__
 
-from .cluster.backup import backup
-from .cluster.call import call
-from .cluster.check import check
-from .cluster.config_command import config
-from .cluster.create import create_cluster
-from .cluster.failover import failover
-from .cluster.fix import fix
-from .cluster.import_keys import import_keys
-from .cluster.joining import join_command
-from .cluster.members import add_node, remove_node, replicate
-from .cluster.recover import recover
-from .cluster.reshard import rebalance_command, reshard_command
-from .cluster.restore import restore
-from .cluster.resync import resync
-from .cluster.status import status
-from .cluster.voters_command import voters
+from .commands.backup import backup
+from .commands.call import call
+from .commands.check import check
+from .commands.config import config
+from .commands.create import create_cluster
+from .commands.failover import failover
+from .commands.fix import fix
+from .commands.import_keys import import_keys
+from .commands.join import join_command
+from .commands.members import add_node, remove_node, replicate
+from .commands.recover import recover
+from .commands.reshard import rebalance_command, reshard_command
+from .commands.restore import restore
+from .commands.resync import resync
+from .commands.status import status
+from .commands.voters import voters
 from .completion import completion
 from .files.check_aof import check_aof
 from .files.check_backup import check_backup
 from .files.check_rdb import check_rdb
 from .files.rdb_list import rdb
+from .hosts.commands import add_host, remove_host
 from .keeping.down import down
-from .keeping.host_commands import add_host, remove_host
 from .keeping.up import up
 from .watch.keys import bigkeys, hotkeys
 from .watch.top import top

@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Self
 
-from shardkv_cli.cluster.newborn import Place, newborn_files
-from shardkv_cli.cluster.single_endpoint import SINGLE_ENDPOINT
+from shardkv_cli.planning.newborn import Place, newborn_files
+from shardkv_cli.planning.single_endpoint import SINGLE_ENDPOINT
 
 from shardkv.errors import ReplyError
 from shardkv.keyspace.slots import SLOT_COUNT

@@ -11,7 +11,12 @@ from shardkv.extensions import is_compiled
 def test_an_old_path_gives_the_same_module():
     for package in ("shardkv", "shardkv.commands", "shardkv.engine", "shardkv_node", "shardkv_cli"):
         import_module(f"{package}.cluster")
-    for package in ("shardkv.engine.fast_path", "shardkv.values"):
+    for package in (
+        "shardkv.engine.fast_path",
+        "shardkv.values",
+        "shardkv_cli.cluster.migration",
+        "shardkv_cli.keeping",
+    ):
         import_module(package)
     paths = moved._OLD_PATHS.new_paths
     assert paths["shardkv.cluster.slot_state"] == "shardkv.cluster.migration.slot_state"

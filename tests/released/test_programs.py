@@ -25,11 +25,17 @@ shardkv.engine.embedded: Embedded
 shardkv.errors: ReplyError
 shardkv_cli.admin: main
 shardkv_cli.cluster.atomic_moves: groups move_atomically
+shardkv_cli.cluster.change_options: confirmed find print_lines
+shardkv_cli.cluster.check: Finding check coverage examine
 shardkv_cli.cluster.import_and_call: call import_keys
 shardkv_cli.cluster.members: finish until
 shardkv_cli.cluster.moves: Move drain rebalance reshard
 shardkv_cli.cluster.moving: Mover
+shardkv_cli.cluster.survey: NodeReport Survey in_order survey
+shardkv_cli.cluster.view: SLOTS parse_nodes to_ranges
+shardkv_cli.keeping.host_commands: add_host
 shardkv_cli.node: main
+shardkv_cli.render: nodes_table plan_table show
 """
 
 #: The examples, and what each says.

@@ -23,10 +23,10 @@ from weakref import WeakKeyDictionary
 import trio
 from shardkv_cli.access import Access
 from shardkv_cli.address import Address
+from shardkv_cli.advice.replica_data import differing_replicas
 from shardkv_cli.client import connect
-from shardkv_cli.cluster.comparing import Result, compare_shard
-from shardkv_cli.cluster.replica_data import differing_replicas
 from shardkv_cli.exits import Failure
+from shardkv_cli.survey.comparing import Result, compare_shard
 from shardkv_testing.cluster import Cluster
 from shardkv_testing.process import ServerProcess
 

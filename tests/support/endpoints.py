@@ -6,7 +6,7 @@ import secrets
 from itertools import cycle
 from typing import Any, Self
 
-from shardkv_cli.cluster.newborn import Place, newborn_files
+from shardkv_cli.planning.newborn import Place, newborn_files
 from shardkv_testing.cluster import Cluster, ClusterServer
 
 from .ports import free_ports

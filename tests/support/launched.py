@@ -19,8 +19,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final, Self
 
-from shardkv_cli.cluster.view import parse_nodes
 from shardkv_cli.launcher.processes import read_record
+from shardkv_cli.survey.view import parse_nodes
 from shardkv_testing.process import wait_for_start
 
 from .certificates import Authority

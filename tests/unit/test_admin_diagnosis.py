@@ -9,14 +9,14 @@ import pytest
 from click.testing import CliRunner
 from shardkv_cli.access import access_options
 from shardkv_cli.address import Address
-from shardkv_cli.cluster.check import examine
-from shardkv_cli.cluster.copies import why_irreplaceable
-from shardkv_cli.cluster.diagnosis import diagnose
-from shardkv_cli.cluster.recovery_plan import plan_shards
+from shardkv_cli.advice.diagnosis import diagnose
+from shardkv_cli.advice.examination import examine
+from shardkv_cli.advice.recovery_plan import plan_shards
 from shardkv_cli.keeping.assessment import model_of
 from shardkv_cli.keeping.keeper import default_goal
 from shardkv_cli.render import show
 from shardkv_cli.shell_commands import admin_command
+from shardkv_cli.survey.copies import why_irreplaceable
 
 from shardkv.cluster.failover.position import Position
 from tests.support.certificates import Authority

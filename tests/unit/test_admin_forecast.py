@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 from shardkv_cli.address import Address
 from shardkv_cli.cluster.forecast import Usage, estimate
-from shardkv_cli.cluster.migration.plan import Move
+from shardkv_cli.planning.slot_moves import Move
 
 SOURCE, TARGET = (SimpleNamespace(address=Address("10.0.0.1", port)) for port in (7000, 7001))
 

@@ -12,23 +12,26 @@ from click.testing import CliRunner
 from shardkv_cli.access import Access
 from shardkv_cli.address import Address
 from shardkv_cli.admin import main
-from shardkv_cli.cluster import change_options, definitions, fix, forming, members, recover
-from shardkv_cli.cluster.backup import heads_of
+from shardkv_cli.advice.examination import examine, foreign_replicas, single_copies
+from shardkv_cli.advice.recovery_plan import obstacles, plan_shards, require_named
+from shardkv_cli.cluster import change_options, forming
 from shardkv_cli.cluster.change_options import if_unfinished
-from shardkv_cli.cluster.check import document, examine, foreign_replicas, single_copies, summary
-from shardkv_cli.cluster.copies import why_irreplaceable
-from shardkv_cli.cluster.lost_slots import assign, lost_primaries
 from shardkv_cli.cluster.migration.by_key import migrate_keys
-from shardkv_cli.cluster.recovery_plan import obstacles, plan_shards, require_named
-from shardkv_cli.cluster.survey import SignOfLife
-from shardkv_cli.cluster.verdicts import Verdict, verdict_on
+from shardkv_cli.commands import fix, members, recover
+from shardkv_cli.commands.backup import heads_of
+from shardkv_cli.commands.check import document, summary
+from shardkv_cli.commands.lost_slots import assign, lost_primaries
 from shardkv_cli.exits import Failure, Resumable, Unchanged, Unverified
+from shardkv_cli.hosts.change import HostChange
 from shardkv_cli.keeping import execution
 from shardkv_cli.keeping.assessment import Silence, model_of
-from shardkv_cli.keeping.host_change import HostChange
 from shardkv_cli.keeping.model import Attach, Forget, Release
 from shardkv_cli.keeping.planner import Goal, plan
 from shardkv_cli.server_texts import reason_in
+from shardkv_cli.survey import definitions
+from shardkv_cli.survey.copies import why_irreplaceable
+from shardkv_cli.survey.reports import SignOfLife
+from shardkv_cli.survey.verdicts import Verdict, verdict_on
 
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.phases import ReasonCode
@@ -239,8 +242,8 @@ def test_fix_gives_up_only_a_shard_that_all_count_as_lost(monkeypatch, surveys, 
 def test_an_unassigned_slot_goes_to_the_primary_with_most_of_its_keys(monkeypatch):
     nodes = cluster("a1", "b1", "c1").nodes
     clients = {node: AsyncMock(keys={7: count}) for node, count in zip(nodes, (1, 3, 2), strict=True)}
-    monkeypatch.setattr("shardkv_cli.cluster.lost_slots.keys_by_slot", AsyncMock(side_effect=lambda c, _: c.keys))
-    monkeypatch.setattr("shardkv_cli.cluster.lost_slots.read_view", AsyncMock(return_value=()))
+    monkeypatch.setattr("shardkv_cli.commands.lost_slots.keys_by_slot", AsyncMock(side_effect=lambda c, _: c.keys))
+    monkeypatch.setattr("shardkv_cli.commands.lost_slots.read_view", AsyncMock(return_value=()))
     mover = AsyncMock(client=clients.get)
     trio.run(assign, mover, [7], nodes)
     mover.await_agreement.assert_awaited_once_with({7: "b1"})

@@ -8,11 +8,12 @@ from dataclasses import replace
 from random import Random
 
 import pytest
-from shardkv_cli.cluster.fix import repairs
 from shardkv_cli.cluster.migration.atomic import groups
-from shardkv_cli.cluster.migration.plan import Move, MoveError, drain, rebalance, reshard, shares_of, slots_of
-from shardkv_cli.cluster.survey import NodeReport, Survey
-from shardkv_cli.cluster.view import NodeLine, to_ranges
+from shardkv_cli.commands.fix import repairs
+from shardkv_cli.planning.slot_moves import Move, MoveError, drain, rebalance, reshard, shares_of
+from shardkv_cli.slots import to_ranges
+from shardkv_cli.survey.reports import NodeReport, Survey, slots_of
+from shardkv_cli.survey.view import NodeLine
 
 from shardkv.cluster.clients.front import FRONT_SLOT
 

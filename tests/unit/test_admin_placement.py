@@ -13,14 +13,14 @@ from hypothesis import strategies as st
 from rich.console import Console
 from shardkv_cli.address import Address
 from shardkv_cli.admin import VERBS, main
-from shardkv_cli.cluster.check import examine
-from shardkv_cli.cluster.members import consequences, primary_for
-from shardkv_cli.cluster.placement import spreading_failovers
-from shardkv_cli.cluster.plan import Member, plan
+from shardkv_cli.advice.examination import examine
 from shardkv_cli.cluster.preflight import Connectivity, obstacles
+from shardkv_cli.commands.members import consequences, primary_for
 from shardkv_cli.keeping import planner
 from shardkv_cli.keeping.assessment import model_of
-from shardkv_cli.render import nodes_table
+from shardkv_cli.planning.placement import spreading_failovers
+from shardkv_cli.planning.plan import Member, plan
+from shardkv_cli.survey.tables import nodes_table
 
 from tests.unit.test_admin_risks import but, cluster, said
 

@@ -10,9 +10,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from shardkv_cli.address import Address
-from shardkv_cli.cluster.newborn import Place, newborn_files
-from shardkv_cli.cluster.plan import ClusterPlan, Member, PlanError, arrange, plan
-from shardkv_cli.cluster.view import BUS_OFFSET, SLOTS
+from shardkv_cli.planning.newborn import Place, newborn_files
+from shardkv_cli.planning.plan import ClusterPlan, Member, PlanError, arrange, plan
+from shardkv_cli.slots import SLOTS
+from shardkv_cli.survey.view import BUS_OFFSET
 
 from shardkv.cluster.topology import nodesconf
 from shardkv.cluster.topology.nodes import bitmap_of_range

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from shardkv_cli.cluster.restore import restores_of
+from shardkv_cli.commands.restore import restores_of
 from shardkv_cli.live.snapshot import Restores
 
 from shardkv.config import Config

@@ -9,11 +9,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from shardkv_cli.address import Address
-from shardkv_cli.cluster.check import examine
-from shardkv_cli.cluster.risks import failover_obstacle, risks
-from shardkv_cli.cluster.survey import NodeReport, Survey
-from shardkv_cli.cluster.view import NodeLine
+from shardkv_cli.advice.examination import examine
+from shardkv_cli.advice.risks import failover_obstacle, risks
 from shardkv_cli.keeping.assessment import model_of
+from shardkv_cli.survey.reports import NodeReport, Survey
+from shardkv_cli.survey.view import NodeLine
 
 
 def cluster(*shards, spares="", voters="", quorum=False):

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from shardkv_cli.address import Address
-from shardkv_cli.cluster.view import NodeLine
 from shardkv_cli.exits import Failure
+from shardkv_cli.survey.view import NodeLine
 from shardkv_cli.watch.keys import Found
 from shardkv_cli.watch.observing import ClusterSample, Node, Reading, SlowCommand
 from shardkv_cli.watch.overview import Overview, overview

@@ -8,11 +8,15 @@ from dataclasses import replace
 import click
 import pytest
 from shardkv_cli.address import Address
-from shardkv_cli.cluster.check import Finding, document, examine, summary
-from shardkv_cli.cluster.survey import NodeReport, Survey, awaited_in, in_order
-from shardkv_cli.cluster.view import NodeLine, keys_in, parse_info, parse_nodes, show_ranges, signature, to_ranges
+from shardkv_cli.advice.examination import examine
+from shardkv_cli.advice.findings import Finding
+from shardkv_cli.commands.check import document, summary
 from shardkv_cli.exits import Failure, run
-from shardkv_cli.render import durability_of, slot_bar
+from shardkv_cli.slots import show_ranges, to_ranges
+from shardkv_cli.survey.asking import awaited_in
+from shardkv_cli.survey.reports import NodeReport, Survey, in_order
+from shardkv_cli.survey.tables import durability_of, slot_bar
+from shardkv_cli.survey.view import NodeLine, keys_in, parse_info, parse_nodes, signature
 
 A, B, C, R = (letter * 40 for letter in "abce")
 

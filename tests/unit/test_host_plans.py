@@ -9,11 +9,11 @@ import pytest
 from hypothesis import given, reject
 from hypothesis import strategies as st
 from shardkv_cli.address import Address
-from shardkv_cli.cluster import plan as creation
-from shardkv_cli.cluster.placement import flaws
-from shardkv_cli.keeping.host_rules import goal_for, rules_for, usual_replicas
+from shardkv_cli.hosts.rules import goal_for, rules_for, usual_replicas
 from shardkv_cli.keeping.model import Attach, ClusterModel, HandOver, Member, MoveSlots
 from shardkv_cli.keeping.planner import LONGEST_PLAN, plan
+from shardkv_cli.planning import plan as creation
+from shardkv_cli.planning.placement import flaws
 
 #: The plans are made for every 64th slot, which is faster.
 STRIDE = 64

@@ -12,8 +12,6 @@ import trio
 from click.testing import CliRunner
 from shardkv_cli.access import Access
 from shardkv_cli.address import Address
-from shardkv_cli.cluster.survey import NodeReport, Survey
-from shardkv_cli.cluster.view import NodeLine
 from shardkv_cli.exits import Failure
 from shardkv_cli.keeping.assessment import Silence, model_of
 from shardkv_cli.keeping.costs import Meter
@@ -26,6 +24,8 @@ from shardkv_cli.keeping.keeper_log import KeeperLog
 from shardkv_cli.keeping.model import Attach, Member, Release, Step
 from shardkv_cli.keeping.planner import Goal
 from shardkv_cli.keeping.up import up
+from shardkv_cli.survey.reports import NodeReport, Survey
+from shardkv_cli.survey.view import NodeLine
 from trio.testing import MockClock
 
 from tests.support.ports import free_run_of_ports

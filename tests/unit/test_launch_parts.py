@@ -15,7 +15,6 @@ from click.testing import CliRunner
 from hypothesis import given
 from hypothesis import strategies as st
 from shardkv_cli import platforms
-from shardkv_cli.cluster.newborn import Place, newborn_files
 from shardkv_cli.exits import Failure
 from shardkv_cli.launcher.backoff import Backoff
 from shardkv_cli.launcher.launch import launch, plan_for_folder, prepare
@@ -26,6 +25,7 @@ from shardkv_cli.launcher.remarks import folder_remarks, memory_remarks
 from shardkv_cli.launcher.secret import cluster_secret
 from shardkv_cli.launcher.supervise import last_line
 from shardkv_cli.node import read_files
+from shardkv_cli.planning.newborn import Place, newborn_files
 from shardkv_node.app import configure
 
 from shardkv.config import Config, cmdline

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from click.testing import CliRunner, Result
-from shardkv_cli.cluster.restore import restore
+from shardkv_cli.commands.restore import restore
 from shardkv_cli.files.check_aof import check_aof
 
 from shardkv.persist.aof.records import UNTIMED, encode, timestamp

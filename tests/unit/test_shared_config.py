@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from shardkv_cli.address import Address
-from shardkv_cli.cluster.configuration import Configuration, Shared, differences, foreign
 from shardkv_cli.keeping.shared_options import share
+from shardkv_cli.survey.configuration import Configuration, Shared, differences, foreign
 from shardkv_node.disk.shared_config_file import NEXT_NODE, SharedConfigFault, read_shared, write_shared
 
 from shardkv.cluster.shared.shared_config import (

@@ -10,13 +10,16 @@ from typing import Any, TypeVar
 
 import click
 
+from shardkv.moved import keep_old_names
+
 from ..access import Access, access_options, json_option
 from ..address import Address, parse_address
+from ..advice.examination import examine
+from ..advice.findings import Finding
 from ..exits import Failure, Resumable, Unchanged, Unverified
-from ..render import show
-from .check import Finding, examine
-from .copies import why_irreplaceable
-from .survey import NodeReport, Survey, survey
+from ..survey.asking import survey
+from ..survey.copies import why_irreplaceable
+from ..survey.reports import NodeReport, Survey
 
 R = TypeVar("R")
 #: The findings that make moving slots unsafe.
@@ -42,12 +45,6 @@ data_loss_option = click.option(
     is_flag=True,
     help="Go on even if the node may have the only copy of acknowledged writes, and lose those.",
 )
-
-
-def confirmed(question: str, *, yes: bool) -> None:
-    """Ask for confirmation unless --yes is given. Raises click.Abort if declined."""
-    if not yes:
-        click.confirm(question, abort=True, err=True)
 
 
 @contextmanager
@@ -130,6 +127,4 @@ def primaries_of(seen: Survey) -> list[NodeReport]:
     return [node for node in seen.nodes if node.line.is_primary and node.line.joined and node.failure is None]
 
 
-def print_lines(as_json: bool, *lines: str) -> None:
-    """Print lines of text, on stderr if stdout is reserved for JSON."""
-    show(*lines, err=as_json)
+keep_old_names(__name__, "shardkv_cli.confirmation", "shardkv_cli.render")

@@ -13,11 +13,11 @@ from ..access import Access
 from ..address import Address
 from ..client import all_or_first_failure, connect, each
 from ..exits import Unchanged
+from ..planning.slot_moves import Move
 from ..render import show_bytes
+from ..survey.reports import NodeReport
+from ..survey.view import parse_info
 from .migration.atomic import keys_by_slot
-from .migration.plan import Move
-from .survey import NodeReport
-from .view import parse_info
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,13 +14,13 @@ from ..access import Access
 from ..address import Address
 from ..client import Client, Closed, NoAnswer, Refused, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure
+from ..planning.plan import FEW_NODES, ClusterPlan, Member, Step
 from ..render import Progress
 from ..server_texts import Error, says
+from ..survey.asking import read_linked, read_view
+from ..survey.view import BUS_OFFSET, Signature, keys_in, parse_info, signature
 from ..waiting import POLL_SECONDS, TimedOut, until
-from .plan import FEW_NODES, ClusterPlan, Member, Step
 from .preflight import NETWORK_ADVICE
-from .survey import read_linked, read_view
-from .view import BUS_OFFSET, Signature, keys_in, parse_info, signature
 from .voters import knows_voters, set_voters
 
 #: Seconds after which a node whose MEET has had no effect is met from the other side.

@@ -10,7 +10,7 @@ from shardkv.errors import ReplyError
 from ..client import Client
 from ..exits import Failure
 from ..files.rdb_walk import readable
-from .view import parse_info
+from ..survey.view import parse_info
 
 PORTION: Final = 500
 

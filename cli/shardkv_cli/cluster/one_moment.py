@@ -14,8 +14,8 @@ import trio
 
 from ..access import Access
 from ..client import Client, all_or_first_failure, connect, each
-from .survey import NodeReport
-from .view import parse_info
+from ..survey.reports import NodeReport
+from ..survey.view import parse_info
 
 #: Seconds to wait for other snapshots to end, for the locks, and for the snapshots to begin.
 _IDLE_SECONDS: Final = 60.0

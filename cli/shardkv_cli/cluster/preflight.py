@@ -12,9 +12,9 @@ from ..access import Access
 from ..address import Address
 from ..client import all_or_first_failure, connect, each, why
 from ..exits import Unchanged
-from .plan import Member
-from .survey import read_options
-from .view import parse_info
+from ..planning.plan import Member
+from ..survey.asking import read_options
+from ..survey.view import parse_info
 
 _SECRET: Final = "cluster-auth-secret"
 _ACCEPTED: Final = "cluster-auth-secret-accepted"

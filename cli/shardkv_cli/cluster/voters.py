@@ -6,16 +6,20 @@ from collections.abc import Sequence
 
 import trio
 
+from shardkv.moved import keep_old_names
+
 from ..access import Access
 from ..address import Address
 from ..client import Client, connect, each
 from ..exits import Failure
+from ..planning.placement import overlap
+from ..planning.plan import FEWEST_VOTERS
+from ..planning.voters import running
 from ..shell_commands import admin_command
+from ..survey.asking import read_view, read_voters
+from ..survey.reports import NodeReport, Survey
+from ..survey.verdicts import was_reset
 from ..waiting import until
-from .placement import overlap
-from .plan import FEWEST_VOTERS, choose_voters
-from .survey import NodeReport, Survey, read_view, read_voters
-from .verdicts import was_reset
 
 #: Seconds for each voter that joins or leaves. While a node is down, such a step takes a node timeout.
 STEP_SECONDS = 60.0
@@ -49,17 +53,6 @@ async def set_voters(places: Sequence[Address], ids: Sequence[str], access: Acce
         await trio.sleep(_POLL_SECONDS)
 
 
-def running(seen: Survey) -> list[NodeReport]:
-    """The nodes that can be given a vote: voters first, and spares last."""
-    nodes = [node for node in seen.nodes if node.failure is None and node.line.joined and not was_reset(seen, node)]
-    return sorted(nodes, key=lambda node: (not node.votes, not (node.line.slots or node.line.primary)))
-
-
-def best_voters(seen: Survey) -> list[NodeReport]:
-    """One running node of each host, with as few changes as possible."""
-    return choose_voters(running(seen))
-
-
 def voters_without(seen: Survey, leaving: NodeReport) -> list[NodeReport]:
     """The voters after one has left. Another node gets its vote, if possible on a host and in a zone without one."""
     kept = [node for node in seen.nodes if node.votes and node.line.id != leaving.line.id]
@@ -83,3 +76,6 @@ async def change_voters(seen: Survey, voters: Sequence[NodeReport], access: Acce
         # The votes end one by one, those of failing nodes first. Any other order could leave no majority.
         await until("the nodes miss a voter that was reset", are_missed)
     await set_voters(places, [node.line.id for node in voters], access, force=force)
+
+
+keep_old_names(__name__, "shardkv_cli.planning.voters")

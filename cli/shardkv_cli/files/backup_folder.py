@@ -16,8 +16,8 @@ from zlib import crc32
 from shardkv_node.disk.durable_files import sync_folder
 from shardkv_node.platforms import sync
 
-from ..cluster.view import show_ranges, to_ranges
 from ..exits import Failure, Unchanged
+from ..slots import show_ranges, to_ranges
 from .backup_manifest import LAYOUT, NEW_LAYOUT, PART, Entry, covered_slots, former_files, manifest_in, read_manifest
 
 _LOCK: Final = ".shardkv-backup.lock"

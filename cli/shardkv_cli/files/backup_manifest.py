@@ -16,8 +16,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
-from ..cluster.view import SLOTS, show_ranges, to_ranges
 from ..exits import Failure
+from ..slots import SLOTS, show_ranges, to_ranges
 
 LAYOUT: Final = "nodes.json"
 NEW_LAYOUT: Final = f"{LAYOUT}.new"

@@ -9,7 +9,7 @@ from pathlib import Path
 import click
 
 from ..access import json_option
-from ..cluster.change_options import confirmed
+from ..confirmation import confirmed
 from ..exits import OK, PROBLEM, UNVERIFIED, Failure
 from ..render import emit, show
 from .aof_files import Report as Report

@@ -13,9 +13,9 @@ import click
 from shardkv.cluster.topology.nodes import slots_of
 
 from ..access import json_option
-from ..cluster.view import SLOTS, show_ranges, to_ranges
 from ..exits import Failure
 from ..render import errors_as_json, finish, show
+from ..slots import SLOTS, show_ranges, to_ranges
 from .backup_manifest import LAYOUT, NEW_LAYOUT, PART, Entry, former_files, lacking_slots, manifest_in, read_manifest
 from .snapshot_contents import Contents, read_contents, size_and_checksum, slot_state_of
 

@@ -18,11 +18,11 @@ from shardkv.cluster.topology import nodesconf
 from shardkv.cluster.topology.nodes import ranges_of
 from shardkv.values.corruption import Malformed
 
-from ..cluster.change_options import confirmed, print_lines
-from ..cluster.view import show_ranges
+from ..confirmation import confirmed
 from ..exits import Failure, Unchanged
 from ..platforms import is_open
-from ..render import finish, show
+from ..render import finish, print_lines, show
+from ..slots import show_ranges
 from .aof_files import Report, cut, examine, files_of
 from .snapshot_contents import slot_state_of
 

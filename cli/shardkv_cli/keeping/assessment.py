@@ -6,12 +6,11 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 
 from ..address import Address
-from ..cluster.check import examine
-from ..cluster.findings import Finding
-from ..cluster.migration.plan import slots_of
-from ..cluster.risks import KINDS
-from ..cluster.survey import NodeReport, Survey
-from ..cluster.verdicts import Verdict, has_failed, verdict_on, was_reset
+from ..advice.examination import examine
+from ..advice.findings import Finding
+from ..advice.risks import KINDS
+from ..survey.reports import NodeReport, Survey, slots_of
+from ..survey.verdicts import Verdict, has_failed, verdict_on, was_reset
 from .model import ClusterModel, Member
 
 #: Findings of ``check`` that are no reason to wait: too few replicas or shards is what a keeper is for.

@@ -13,12 +13,12 @@ import trio
 
 from ..access import Access
 from ..address import Address
+from ..advice.examination import examine
 from ..client import connect
-from ..cluster.check import examine
-from ..cluster.view import parse_info
 from ..exits import Failure
 from ..launcher.board import Board
 from ..launcher.supervise import Launcher
+from ..survey.view import parse_info
 from .keeper import Keeper
 from .keeper_log import KeeperLog
 

@@ -10,9 +10,9 @@ from shardkv.errors import ReplyError
 
 from ..access import Access
 from ..client import Client, all_or_first_failure, connect, each
-from ..cluster.reshard import memory_per_key
-from ..cluster.survey import NodeReport
-from ..cluster.view import to_ranges
+from ..commands.reshard import memory_per_key
+from ..slots import to_ranges
+from ..survey.reports import NodeReport
 from .model import Cost
 
 #: Slots asked for at once, so that no client of the node waits for long.

@@ -9,11 +9,13 @@ import trio
 
 from ..access import Access
 from ..address import Address
-from ..cluster.check import examine
-from ..cluster.survey import Survey, survey
+from ..advice.examination import examine
 from ..exits import Failure, run
-from ..render import emit, nodes_table, show
+from ..render import emit, show
 from ..shell_commands import admin_command, stopping_command
+from ..survey.asking import survey
+from ..survey.reports import Survey
+from ..survey.tables import nodes_table
 from .companion import POLL_SECONDS, WHOLE_SECONDS, how_to_reach
 
 

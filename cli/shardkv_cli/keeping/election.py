@@ -8,8 +8,8 @@ from typing import Final
 from ..access import Access
 from ..address import Address
 from ..client import Client, connect
-from ..cluster.survey import Survey
 from ..exits import Failure
+from ..survey.reports import Survey
 
 #: The client name of keepers' connections.
 NAME: Final = "shardkv-keeper"

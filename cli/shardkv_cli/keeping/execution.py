@@ -9,16 +9,17 @@ import trio
 from ..access import Access
 from ..address import Address
 from ..client import Client, connect
-from ..cluster.copies import has_all_writes, why_irreplaceable
-from ..cluster.failover import promote_replica
 from ..cluster.forming import examine_one
-from ..cluster.members import attach, forget_everywhere, join, remove_from_cluster, reset
 from ..cluster.migration.mover import Mover
-from ..cluster.migration.plan import Move
-from ..cluster.survey import Survey, read_view
 from ..cluster.voters import change_voters
+from ..commands.failover import promote_replica
+from ..commands.members import attach, forget_everywhere, join, remove_from_cluster, reset
 from ..exits import Failure
+from ..planning.slot_moves import Move
 from ..render import Progress
+from ..survey.asking import read_view
+from ..survey.copies import has_all_writes, why_irreplaceable
+from ..survey.reports import Survey
 from ..waiting import until
 from .model import Attach, Forget, HandOver, Join, MoveSlots, Rejoin, Release, SetVoters, Step
 

@@ -5,14 +5,14 @@ from __future__ import annotations
 import trio
 
 from ..access import Access
+from ..advice.examination import disagreements
 from ..client import all_or_first_failure, connect, each
-from ..cluster.check import disagreements
 from ..cluster.forming import form
-from ..cluster.plan import ClusterPlan, Member, arrange, by_turns
-from ..cluster.survey import NodeReport, Survey
 from ..cluster.voters import knows_voters
 from ..exits import Failure
+from ..planning.plan import ClusterPlan, Member, arrange, by_turns
 from ..render import Progress
+from ..survey.reports import NodeReport, Survey
 from ..waiting import POLL_SECONDS
 from .home import Shape
 from .keeper import Keeper

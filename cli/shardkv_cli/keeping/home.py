@@ -19,13 +19,13 @@ from shardkv.config.quoting import quote
 
 from ..access import Access
 from ..address import Address
-from ..cluster.newborn import Place, newborn_files
-from ..cluster.plan import FEWEST_PRIMARIES
 from ..exits import Failure
 from ..launcher.kept_options import kept_file_and_port
 from ..launcher.launch import prepare
 from ..launcher.node_files import NODES_CONF, stored_nodes
 from ..launcher.plan import LaunchPlan, plan_launch
+from ..planning.newborn import Place, newborn_files
+from ..planning.plan import FEWEST_PRIMARIES
 
 #: The node options that enable per-slot load statistics.
 COUNTING: Final = ("--cluster-slot-stats-enabled", "yes")

@@ -14,10 +14,11 @@ from ..address import Address
 from ..client import connect, each
 from ..cluster.forecast import forecast_memory
 from ..cluster.migration.atomic import GROUP
-from ..cluster.survey import Survey, survey
-from ..cluster.verdicts import has_failed
-from ..cluster.view import SLOTS
 from ..exits import Failure
+from ..slots import SLOTS
+from ..survey.asking import survey
+from ..survey.reports import Survey
+from ..survey.verdicts import has_failed
 from .assessment import Silence, is_inside, model_of, with_returning
 from .costs import Meter, costs_now
 from .election import KeeperElection

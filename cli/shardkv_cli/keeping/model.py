@@ -10,8 +10,8 @@ from dataclasses import dataclass, field, replace
 from typing import ClassVar, Final, Protocol, TypeAlias
 
 from ..address import Address
-from ..cluster.view import show_ranges, to_ranges
 from ..shell_commands import admin_command, redis_cli_command
+from ..slots import show_ranges, to_ranges
 
 #: A slot's cost: CPU seconds per second, and bytes.
 Cost: TypeAlias = tuple[float, float]

@@ -26,7 +26,7 @@ from dataclasses import dataclass, replace
 from typing import TypeAlias
 
 from ..cluster.migration.atomic import GROUP
-from ..cluster.placement import overlap, uneven_primaries
+from ..planning.placement import overlap, uneven_primaries
 from .balancing import Shift, first_share, shift
 from .model import Attach, ClusterModel, Forget, HandOver, Join, Member, MoveSlots, Rejoin, Release, Step
 

@@ -14,10 +14,10 @@ from shardkv_node.disk.shared_config_file import NEXT_NODE, SharedConfigFault, r
 from shardkv.cluster.shared.shared_config import Kind, Name, SharedConfig
 from shardkv.config import Config, ConfigFault, cmdline
 
-from ..cluster.configuration import EQUAL_OPTIONS
-from ..cluster.intentions import WANTED_REPLICAS
 from ..exits import Failure
 from ..launcher.node_files import NODES_CONF
+from ..survey.configuration import EQUAL_OPTIONS
+from ..survey.intentions import WANTED_REPLICAS
 
 _REPLICAS: Final[Name] = (Kind.OPTION, WANTED_REPLICAS)
 

@@ -13,13 +13,13 @@ import click
 
 from ..access import Access, access_options, json_option, wait_option
 from ..address import HIGHEST_PORT, Address, address_word
-from ..cluster.plan import FEWEST_PRIMARIES, FEWEST_VOTERS
-from ..cluster.single_endpoint import endpoint_port_option, single_endpoint_option, with_single_endpoint
 from ..exits import run
 from ..launcher import background, kept_options
 from ..launcher.launch import require_idle, runs, start
 from ..launcher.plan import NODE_COMMAND, LaunchPlan
 from ..launcher.remarks import memory_remarks
+from ..planning.plan import FEWEST_PRIMARIES, FEWEST_VOTERS
+from ..planning.single_endpoint import endpoint_port_option, single_endpoint_option, with_single_endpoint
 from ..platforms import host_memory
 from ..render import errors_as_json
 from . import detached, shared_options

@@ -24,7 +24,7 @@ from shardkv.config.quoting import to_bytes
 from shardkv.config.rewrite import SIGNATURE
 from shardkv.config.texts import read_text
 
-from ..cluster.view import NodeLine, parse_node
+from ..survey.view import NodeLine, parse_node
 from . import launch_conf
 
 NODE_CONF: Final = "node.conf"

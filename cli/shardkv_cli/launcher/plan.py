@@ -12,8 +12,8 @@ from typing import Final
 from shardkv.config import Config, ConfigFault, Line, cmdline, conffile, fault_line
 
 from ..address import HIGHEST_PORT, Address
-from ..cluster.view import BUS_OFFSET
 from ..config_files import read_files
+from ..survey.view import BUS_OFFSET
 from .node_files import LAUNCH_CONF, NODE_CONF
 from .secret import SECRET_FILE
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from shardkv.keyspace.blessings import bless_request
 from shardkv.keyspace.slots import key_slot
 
-from ..cluster.view import parse_info
+from ..survey.view import parse_info
 from .changes import Name
 from .primary import Primary
 from .reading import Value

@@ -11,9 +11,9 @@ from typing import Final
 
 from ..access import Access
 from ..address import Address
-from ..cluster.change_options import confirmed, print_lines
+from ..confirmation import confirmed
 from ..exits import Failure, run
-from ..render import finish, show
+from ..render import finish, print_lines, show
 from .display import Display
 from .dry_run import predict_refusal
 from .examination import Examination

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from enum import IntEnum
 
-from ..cluster.view import parse_info
+from ..survey.view import parse_info
 from .servers import ids_of
 
 #: A replication id, and the offset at which the last write that the target may have ends.

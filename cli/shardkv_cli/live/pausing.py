@@ -19,9 +19,9 @@ import trio
 from ..access import Access
 from ..address import Address
 from ..client import Client, Refused, all_or_first_failure, connect, each
-from ..cluster.survey import read_view
-from ..cluster.view import parse_info
 from ..exits import Failure
+from ..survey.asking import read_view
+from ..survey.view import parse_info
 from ..waiting import until
 from .position import Ranges
 from .reading import place_in

@@ -14,8 +14,8 @@ from shardkv.errors import ReplyError
 from ..access import Access
 from ..address import Address
 from ..client import connect
-from ..cluster.view import parse_info
 from ..exits import Failure, Unchanged
+from ..survey.view import parse_info
 from .imported_keys import record_path
 from .position import Position, ended_path, read_any_position, read_position, usual_path
 from .servers import Servers, ids_of, keys_by_database, reach

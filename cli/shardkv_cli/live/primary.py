@@ -11,8 +11,8 @@ from shardkv.keyspace.slots import key_slot
 
 from ..access import Access
 from ..client import Reply
-from ..cluster.view import parse_nodes
 from ..exits import Failure
+from ..survey.view import parse_nodes
 from .changes import Name, Step
 from .feed import PATIENCE, PAUSE, Feed
 from .patience import Patience

@@ -25,8 +25,8 @@ from shardkv.values.timed_sets import TimedSet
 from shardkv.values.zsets import ZSetValue
 
 from ..client import Reply
-from ..cluster.view import parse_info
 from ..exits import Failure
+from ..survey.view import parse_info
 from .changes import Name, Step
 
 #: PEXPIRETIME's reply for a missing key.

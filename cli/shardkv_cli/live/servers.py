@@ -16,11 +16,10 @@ from ..access import Access
 from ..address import Address
 from ..client import Client, Reply, connect
 from ..cluster.change_options import primaries_of
-from ..cluster.migration.plan import slots_of
-from ..cluster.owners import members_of, survey_owners
-from ..cluster.survey import NodeReport, Survey
-from ..cluster.view import key_counts, parse_info, parse_nodes
 from ..exits import Failure, Unchanged
+from ..survey.owners import members_of, survey_owners
+from ..survey.reports import NodeReport, Survey, slots_of
+from ..survey.view import key_counts, parse_info, parse_nodes
 from .changes import Name, Step
 
 #: Errors that a retry or another node can resolve.

@@ -11,10 +11,11 @@ import trio
 from ..access import Access
 from ..address import Address
 from ..client import Client, connect
-from ..cluster.owners import members_of, survey_owners
-from ..cluster.view import NodeLine, parse_info, show_ranges, to_ranges
 from ..exits import Failure
 from ..render import show
+from ..slots import show_ranges, to_ranges
+from ..survey.owners import members_of, survey_owners
+from ..survey.view import NodeLine, parse_info
 from .position import Ranges
 from .servers import VIEW_SECONDS, keys_by_database
 

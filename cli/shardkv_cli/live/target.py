@@ -12,9 +12,10 @@ from shardkv.keyspace.slots import key_slot
 
 from ..address import Address
 from ..client import Reply
-from ..cluster.view import SLOTS, parse_info, parse_nodes
 from ..exits import Failure
 from ..server_texts import Error, says
+from ..slots import SLOTS
+from ..survey.view import parse_info, parse_nodes
 from .changes import Name, Step
 from .feed import PATIENCE, PAUSE
 from .gate import OWN_DATA, Gate

@@ -16,10 +16,10 @@ from ..access import Access
 from ..address import Address
 from ..client import Client, Refused, Reply, connect, each
 from ..cluster.migration.atomic import ENDED, Job, jobs_in
-from ..cluster.survey import read_view
-from ..cluster.view import NodeLine, parse_info, parse_nodes
 from ..exits import Failure
 from ..server_texts import Error, says
+from ..survey.asking import read_view
+from ..survey.view import NodeLine, parse_info, parse_nodes
 
 T = TypeVar("T")
 

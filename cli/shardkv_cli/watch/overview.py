@@ -7,8 +7,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from ..address import Address
-from ..cluster.view import SLOTS, keys_in, show_ranges, to_ranges
 from ..exits import Failure
+from ..slots import SLOTS, show_ranges, to_ranges
+from ..survey.view import keys_in
 from .observing import ClusterSample, Node, Reading, SlowCommand
 
 

@@ -11,11 +11,11 @@ from typing import Any, Final
 from rich.console import Console, RenderableType
 from rich.text import Text
 
-from ..cluster.view import SLOTS
 from ..exits import Failure
 from ..files.rdb_walk import readable
 from ..fitting import Column, FittingTable
 from ..render import show_bytes, show_count, show_microseconds
+from ..slots import SLOTS
 from .keys import Found
 from .overview import NodeRates, Overview, Shard
 

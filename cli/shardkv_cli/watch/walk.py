@@ -14,10 +14,10 @@ from shardkv.errors import ReplyError
 from ..access import Access
 from ..address import Address
 from ..client import Client, Reply, connect, each
-from ..cluster.survey import read_view
-from ..cluster.view import keys_in, parse_info
 from ..exits import Failure
 from ..render import Progress
+from ..survey.asking import read_view
+from ..survey.view import keys_in, parse_info
 
 F = TypeVar("F", bound=Callable[..., Any])
 

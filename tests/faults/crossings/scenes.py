@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import tempfile
 
-from shardkv_cli.cluster.view import parse_info
+from shardkv_cli.survey.view import parse_info
 
 from shardkv.keyspace.slots import key_slot
 from tests.properties.test_backup import admin

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final, NamedTuple, Self
 
 import redis
-from shardkv_cli.cluster.view import parse_nodes
+from shardkv_cli.survey.view import parse_nodes
 
 from shardkv.keyspace.slots import SLOT_COUNT
 from tests.support.launched import Launched

@@ -11,7 +11,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from shardkv_cli.cluster import backup
+from shardkv_cli.commands import backup
 from shardkv_cli.files import backup_folder
 
 from tests.properties.test_backup import DATABASES, admin, cluster, everything, lone_cluster

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 import trio
 from shardkv_cli.client import Client
-from shardkv_cli.cluster import backup
+from shardkv_cli.commands import backup
 
 import shardkv
 from shardkv.keyspace.slots import key_slot

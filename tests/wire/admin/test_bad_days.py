@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 import redis
-from shardkv_cli.cluster.view import parse_nodes
+from shardkv_cli.survey.view import parse_nodes
 
 from tests.support.processes import wait_for
 from tests.support.production import Production

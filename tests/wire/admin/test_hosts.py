@@ -10,7 +10,9 @@ import pytest
 import redis
 from click.testing import CliRunner
 from shardkv_cli.admin import main
-from shardkv_cli.keeping import execution, host_change, host_commands
+from shardkv_cli.hosts import change as host_change
+from shardkv_cli.hosts import commands as host_commands
+from shardkv_cli.keeping import execution
 
 from tests.support.forks import run_admin
 from tests.support.ports import free_port

@@ -22,10 +22,10 @@ import trio
 from redis.cluster import RedisCluster
 from shardkv_cli.access import Access
 from shardkv_cli.address import Address
-from shardkv_cli.cluster.members import all_nodes_see
-from shardkv_cli.cluster.survey import survey
+from shardkv_cli.commands.members import all_nodes_see
 from shardkv_cli.keeping.execution import admit
 from shardkv_cli.launcher.processes import read_record
+from shardkv_cli.survey.asking import survey
 from shardkv_testing.cluster import Cluster, ClusterServer
 from shardkv_testing.keys import slot_of
 

@@ -8,12 +8,12 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from shardkv_cli.cluster.view import parse_info
 from shardkv_cli.live import imported_keys, rounds
 from shardkv_cli.live.following import Following
 from shardkv_cli.live.imported_keys import ImportedKeys, State
 from shardkv_cli.live.position import locked
 from shardkv_cli.live.reading import Value, text_value, values_in
+from shardkv_cli.survey.view import parse_info
 from shardkv_cli.waiting import until
 
 from tests.properties.test_backup import library

@@ -9,12 +9,12 @@ import trio
 from click.testing import CliRunner, Result
 from shardkv_cli.address import Address
 from shardkv_cli.admin import main
-from shardkv_cli.cluster.view import parse_info
 from shardkv_cli.live import following as following_module
 from shardkv_cli.live import rounds
 from shardkv_cli.live.following import Following
 from shardkv_cli.live.gate import Gate
 from shardkv_cli.live.position import locked, usual_path
+from shardkv_cli.survey.view import parse_info
 from shardkv_cli.waiting import until
 
 from tests.properties.test_backup import library

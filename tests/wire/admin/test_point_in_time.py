@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 from click.testing import CliRunner
-from shardkv_cli.cluster.restore import restore
+from shardkv_cli.commands.restore import restore
 
 from tests.support.processes import Node, wait_for
 

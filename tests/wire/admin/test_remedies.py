@@ -11,8 +11,8 @@ from datetime import UTC, datetime
 from itertools import chain
 
 import pytest
-from shardkv_cli.cluster.remedies import REMEDIES
-from shardkv_cli.cluster.view import parse_nodes
+from shardkv_cli.advice.remedies import REMEDIES
+from shardkv_cli.survey.view import parse_nodes
 
 from tests.support.certificates import Authority
 from tests.support.forks import run_admin
@@ -98,7 +98,7 @@ def wait_until_suspected(nodes, count):
 
 def test_every_kind_of_problem_has_a_remedy():
     """The findings of stale_nodes.py come with theirs."""
-    paths = (ROOT / "cli/shardkv_cli/cluster").glob("*.py")
+    paths = (ROOT / "cli/shardkv_cli/advice").glob("*.py")
     source = "".join(path.read_text() for path in paths if path.name != "stale_nodes.py")
     kinds = set(re.findall(r'Finding\(\s*"([a-z-]+)"(?!.*serious=False)', source))
     assert kinds | {"durability", "not-ready"} == set(REMEDIES)

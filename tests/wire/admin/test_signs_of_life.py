@@ -12,8 +12,9 @@ import trio
 from shardkv_cli.access import Access
 from shardkv_cli.address import Address
 from shardkv_cli.client import connect
-from shardkv_cli.cluster.survey import SignOfLife, _sign_of_life, survey
 from shardkv_cli.exits import Failure
+from shardkv_cli.survey.asking import _sign_of_life, survey
+from shardkv_cli.survey.reports import SignOfLife
 
 from shardkv.cluster.phases import ReasonCode
 from tests.properties.test_backup import admin, lone_cluster

@@ -10,7 +10,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
-from shardkv_cli.cluster.newborn import Place, newborn_files
+from shardkv_cli.planning.newborn import Place, newborn_files
 
 from tests.support.namespaces import Containers, why_not
 from tests.support.ports import free_port, free_run_of_ports

@@ -12,7 +12,7 @@ from contextlib import suppress
 from itertools import count
 from typing import Final
 
-from shardkv_cli.cluster.view import parse_nodes
+from shardkv_cli.survey.view import parse_nodes
 
 from shardkv.keyspace.slots import SLOT_COUNT, key_slot
 from tests.support.wire import Client, Word

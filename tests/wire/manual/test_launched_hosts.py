@@ -15,8 +15,8 @@ from click.testing import CliRunner
 from shardkv_cli.access import Access
 from shardkv_cli.address import Address
 from shardkv_cli.client import connect
-from shardkv_cli.cluster import members
-from shardkv_cli.cluster.survey import read_linked
+from shardkv_cli.commands import members
+from shardkv_cli.survey.asking import read_linked
 
 from tests.projects.clients.libraries import LIBRARIES
 from tests.support.forks import run_admin

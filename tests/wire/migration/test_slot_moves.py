@@ -23,9 +23,9 @@ from shardkv_cli.access import Access
 from shardkv_cli.address import Address
 from shardkv_cli.cluster.migration import atomic
 from shardkv_cli.cluster.migration.mover import Mover
-from shardkv_cli.cluster.migration.plan import Move
-from shardkv_cli.cluster.survey import survey
+from shardkv_cli.planning.slot_moves import Move
 from shardkv_cli.render import Progress
+from shardkv_cli.survey.asking import survey
 
 from shardkv.keyspace.slots import key_slot
 from tests.support.oracle import Redis, Valkey

@@ -12,8 +12,8 @@ import pytest
 import trio
 from shardkv_cli.access import Access
 from shardkv_cli.address import Address
-from shardkv_cli.cluster import survey
-from shardkv_cli.cluster.check import unlinked
+from shardkv_cli.advice.examination import unlinked
+from shardkv_cli.survey import asking as survey
 from shardkv_testing.cluster import Cluster
 
 from tests.support.forks import run_admin

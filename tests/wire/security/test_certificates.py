@@ -7,7 +7,7 @@ import subprocess
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from shardkv_cli.cluster.view import parse_info
+from shardkv_cli.survey.view import parse_info
 from shardkv_node.clients.certificates import expiry_times
 
 from tests.support.certificates import Authority

@@ -17,10 +17,10 @@ from shardkv.errors import ReplyError
 
 from ...client import Client, Reply
 from ...exits import Failure
+from ...planning.slot_moves import Move
+from ...slots import show_ranges, to_ranges
+from ...survey.asking import read_view
 from ...waiting import until
-from ..survey import read_view
-from ..view import show_ranges, to_ranges
-from .plan import Move
 
 #: Slots per group. A group moves under one epoch, and finishes even after an interruption.
 GROUP: Final = 128

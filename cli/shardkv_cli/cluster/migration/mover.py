@@ -14,14 +14,14 @@ import trio
 from ...access import Access
 from ...client import Client, Closed, connect, is_loading
 from ...exits import Failure, Resumable, Unchanged
+from ...planning.slot_moves import Move
 from ...render import Progress
 from ...shell_commands import admin_command
+from ...survey.reports import NodeReport
+from ...survey.view import key_counts, parse_info, parse_nodes
 from ...waiting import until
-from ..survey import NodeReport
-from ..view import key_counts, parse_info, parse_nodes
 from .atomic import groups, keys_by_slot, move_atomically, supports_atomic
 from .by_key import BATCH, MIGRATE_TIMEOUT_MS, announce_owner, migrate_keys, open_slot
-from .plan import Move
 
 AGREE_SECONDS = 20.0
 

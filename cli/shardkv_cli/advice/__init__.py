@@ -1,0 +1,1 @@
+"""Finds the problems of a surveyed cluster, and the way out of each."""

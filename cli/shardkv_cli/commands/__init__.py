@@ -1,0 +1,1 @@
+"""The subcommands of ``shardkv-admin`` that inspect or change a running cluster."""

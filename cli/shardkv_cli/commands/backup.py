@@ -1,0 +1,239 @@
+"""``shardkv-admin backup``: every primary's snapshot in a folder.
+
+It is what ``redis-cli --cluster backup`` writes: an RDB file for each primary, and the manifest ``nodes.json``. A
+backup replaces an earlier one in its folder only once it is complete.
+
+The primaries are saved one after the other, or those of a single endpoint at one moment. If keys move meanwhile, or a
+replica takes over, the nodes concerned are saved again. A snapshot may also hold copies of keys that an atomic
+migration was bringing or had taken away, so the layout lists the slots that count.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import asdict, replace
+from pathlib import Path
+from typing import Final
+
+import click
+import trio
+
+from ..access import Access
+from ..address import Address, address_word
+from ..client import connect
+from ..cluster.change_options import changing_options, look
+from ..cluster.one_moment import save_at_one_moment
+from ..confirmation import confirmed
+from ..exits import Failure, run
+from ..files.backup_folder import DraftFiles, finish_replacing, keep_aside, keys_of, locked, why_keep
+from ..files.backup_manifest import LAYOUT, NEW_LAYOUT, Summary, lacking_slots, name_of, read_manifest
+from ..files.backup_manifest import former_files as former_files
+from ..files.backup_manifest import saved_slots as saved_slots
+from ..files.check_backup import snapshots_in
+from ..files.snapshot_contents import read_contents, size_and_checksum
+from ..planning.single_endpoint import has_transactions
+from ..render import Progress, errors_as_json, finish, show
+from ..survey.reports import NodeReport, Survey, slots_of
+from ..survey.view import parse_info
+
+#: How often a primary is saved at most.
+ROUNDS: Final = 5
+#: How long the nodes get to agree on the owners of slots, in each round.
+SETTLE_SECONDS: Final = 1.0
+#: A backup warns if the one that it replaces has more than so many times its keys.
+FAR_FEWER: Final = 2
+_TORN: Final = "Warning: the shards could not be saved at one moment, so the backup may have half of a transaction."
+
+
+def file_of(node: NodeReport) -> str:
+    """The name of a primary's snapshot."""
+    return name_of(node.address.host, node.address.port, node.line.id)
+
+
+class Draft(DraftFiles):
+    """The files of a backup that is being made."""
+
+    def summary(self, node: NodeReport) -> Summary:
+        """Read a primary's snapshot back. Raises Failure if it could not be restored."""
+        path = self._part(file_of(node))
+        slots = frozenset((*slots_of(node), *(slot for slot, _ in node.line.importing)))
+        try:
+            return Summary(*size_and_checksum(path), read_contents(path, slots).keys)
+        except Failure as failure:
+            raise Failure(f"{failure.message} (no backup was made)") from None
+
+
+@contextmanager
+def disk_errors(folder: Path) -> Iterator[None]:
+    """Raises Failure for an OSError of the block."""
+    try:
+        yield
+    except OSError as error:
+        raise Failure(f"{folder}: {error.strerror or error} (no backup was made)") from error
+
+
+@contextmanager
+def drafted(folder: Path) -> Iterator[Draft]:
+    """A draft for the block. Unless it is settled, its files and any new folder are removed. Raises Failure on disk
+    errors."""
+    new = not folder.exists()
+    draft = Draft(folder)
+    try:
+        with disk_errors(folder):
+            folder.mkdir(parents=True, exist_ok=True)
+            with locked(folder):
+                finish_replacing(folder)
+                try:
+                    yield draft
+                finally:
+                    with suppress(OSError):  # a failing disk may fail this too
+                        draft.discard()
+    finally:
+        with suppress(OSError):
+            if new:
+                folder.rmdir()  # succeeds only if it is empty
+
+
+@click.command("backup")
+@click.argument("address", type=address_word, metavar="HOST:PORT")
+@click.argument("folder", type=click.Path(path_type=Path, file_okay=False))
+@changing_options
+def backup(address: Address, folder: Path, yes: bool, dry_run: bool, access: Access, as_json: bool) -> None:
+    """Save a snapshot of every primary of the cluster of HOST:PORT to FOLDER.
+
+    Includes all databases and functions; load it with restore. An earlier backup in FOLDER is replaced once the new one
+    is complete. If it has more slots or is of another cluster, it is kept in a subfolder. Primaries whose slots change
+    meanwhile are saved again; if that does not end, the command fails.
+    """
+    with errors_as_json(as_json, command="backup", result="failed"):
+        seen = run(lambda: look(address, access, sound=False))
+        names = [file_of(node) for node in heads_of(seen)]
+        former = former_files(folder)
+        shards = run(lambda: _shard_ids(seen, access))
+        if dry_run:
+            finish("backup", "planned", as_json, "Would write:\n  " + "\n  ".join(names), files=names)
+            return
+        if former or any((folder / name).exists() for name in (*names, NEW_LAYOUT)):
+            confirmed(f"There is a backup in {folder} already: replace it?", yes=yes)
+        with drafted(folder) as draft:
+            seen, sizes = run(lambda: fetch(address, draft, access, quiet=as_json))
+            names, total = list(sizes), sum(sizes.values())
+            more = {
+                node.line.id: {"snapshot": asdict(draft.summary(node)), "shard": shards.get(node.line.id)}
+                for node in heads_of(seen)
+            }
+            manifest = [node | more.get(str(node["name"]), {}) for node in layout(seen)]
+            with draft.opened(LAYOUT) as target:
+                target.write(json.dumps(manifest, indent=2).encode() + b"\n")
+            warnings, keys_before = [], keys_of(folder)
+            if reason := _why_keep(folder, seen, shards):
+                warnings.append(f"the earlier backup {reason}, so it is kept in {keep_aside(folder)}")
+            draft.settle()
+            if not reason and FAR_FEWER * (keys := keys_of(folder)) < keys_before:
+                warnings.append(f"this backup has {keys} key(s), and has replaced one with {keys_before}")
+            warnings += filter(None, [lacking_slots(read_manifest(folder) or ())])
+    if others := [name for name in snapshots_in(folder) if name not in names]:
+        warnings.append(f"restore refuses {folder} while it also has {', '.join(others)}")
+    show(*(f"Warning: {warning}." for warning in warnings), err=True)
+    line = f"{len(names)} snapshot(s), {total} bytes, in {folder}."
+    finish("backup", "done", as_json, line, files=names, warnings=warnings)
+
+
+async def _shard_ids(seen: Survey, access: Access) -> dict[str, str]:
+    """The id of each primary's shard, if it tells one. That id stays when all nodes of the shard are replaced."""
+    ids = {}
+    for node in heads_of(seen):
+        async with connect(node.address, access) as client:
+            if isinstance(reply := await client.call("CLUSTER", "MYSHARDID"), bytes):
+                ids[node.line.id] = reply.decode(errors="replace")
+    return ids
+
+
+def _why_keep(folder: Path, seen: Survey, shards: Mapping[str, str]) -> str:
+    slots = {slot for node in heads_of(seen) for slot in slots_of(node)}
+    return why_keep(folder, slots, [*(node.line.id for node in seen.nodes), *shards.values()])
+
+
+def heads_of(seen: Survey) -> list[NodeReport]:
+    """The primaries that own or import slots, each with its own line. Raises Failure if one is unreachable."""
+    heads = [replace(node, line=node.own) for node in seen.nodes if node.own is not None and node.own.is_primary]
+    targets = {target for node in heads for _, target in node.line.migrating}
+    lost = [str(n.address) for n in seen.nodes if n.failure is not None and (n.line.slots or n.line.id in targets)]
+    if lost:
+        raise Failure(f"unreachable primaries: {', '.join(lost)}; the backup would be incomplete")
+    if not any(node.line.slots for node in (*heads, *seen.nodes)):
+        raise Failure(f"{seen.asked} is part of a cluster that serves no slots (no backup was made)")
+    return [node for node in heads if node.line.slots or node.line.importing]
+
+
+def has_one_owner_each(seen: Survey, heads: Sequence[NodeReport]) -> bool:
+    """Whether each slot that any node knows as assigned is claimed by exactly one primary."""
+    claimed = [slot for node in heads for slot in slots_of(node)]
+    ranges = {ends for node in seen.nodes for line in node.view or () for ends in line.slots}
+    return sorted(claimed) == sorted({slot for first, last in ranges for slot in range(first, last + 1)})
+
+
+async def state_of(node: NodeReport, access: Access) -> tuple[object, ...]:
+    """What changes when keys move from or to a primary, or it restarts. A slot that leaves and returns changes its
+    epoch."""
+    async with connect(node.address, access) as client:
+        server, commands = [parse_info(await client.text("INFO", name)) for name in ("server", "commandstats")]
+    moves = [commands.get(f"cmdstat_{name}", "").partition(",")[0] for name in ("migrate", "restore-asking")]
+    line = node.line
+    return line.slots, line.migrating, line.importing, line.epoch, server.get("run_id"), *moves
+
+
+async def fetch(address: Address, draft: Draft, access: Access, *, quiet: bool) -> tuple[Survey, dict[str, int]]:
+    """Download each primary's snapshot, and again for those that have changed since. Returns the layout that they
+    match, and the size of each file. Raises Failure."""
+    saved: dict[str, tuple[tuple[object, ...], int]] = {}
+    may_be_torn = False
+
+    async def save(node: NodeReport) -> None:
+        async with connect(node.address, access) as client:
+            with disk_errors(draft.folder), draft.opened(name := file_of(node)) as target:
+                saved[name] = states[name], await client.snapshot(target.write)
+        progress.update("Snapshots saved", len(saved), len(heads))
+
+    async with connect(address, access) as client:
+        spans = await has_transactions(client)
+    with Progress(quiet=quiet) as progress:
+        for rounds_left in reversed(range(ROUNDS + 1)):
+            seen = await look(address, access, sound=False)
+            heads = heads_of(seen)
+            if not has_one_owner_each(seen, heads):
+                await trio.sleep(SETTLE_SECONDS)
+                continue
+            states = {file_of(node): await state_of(node, access) for node in heads}
+            saved = {name: snapshot for name, snapshot in saved.items() if snapshot[0] == states.get(name)}
+            if len(saved) == len(heads):
+                if may_be_torn:
+                    show(_TORN, err=True)
+                return seen, {name: saved[name][1] for name in states}
+            if rounds_left and spans and sum(bool(node.line.slots) for node in heads) > 1:
+                saved.clear()
+                may_be_torn = not await save_at_one_moment(heads, access, save)
+            for node in heads if rounds_left else ():
+                if file_of(node) not in saved:
+                    await save(node)
+    raise Failure("slots kept moving, or nodes disagree about their owners (no backup was made); see check")
+
+
+def layout(seen: Survey) -> list[dict[str, object]]:
+    """The cluster's layout at the time of the backup."""
+    return [
+        {
+            "name": line.id,
+            "host": node.address.host,
+            "port": node.address.port,
+            "replicate": line.primary,
+            "slots": [[first, last] for first, last in line.slots],
+            "slots_count": line.slot_count,
+            "flags": ",".join(flag for flag in line.flags if flag != "myself"),
+            "current_epoch": line.epoch,
+            "saved_slots": [*line.slots, *((slot, slot) for slot, _ in line.importing)],
+        }
+        for node, line in ((node, node.own or node.line) for node in seen.nodes)
+    ]
