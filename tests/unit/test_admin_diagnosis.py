@@ -19,6 +19,7 @@ from shardkv_cli.shell_commands import admin_command
 from shardkv_cli.survey.copies import why_irreplaceable
 
 from shardkv.cluster.failover.position import Position
+from shardkv.cluster.phases import Phase
 from tests.support.certificates import Authority
 from tests.unit.test_admin_risks import but, cluster
 
@@ -49,8 +50,8 @@ def test_a_later_term_beats_the_longer_stream_of_a_replaced_primary():
 
 @pytest.mark.parametrize(
     ("primary", "is_protected"),
-    [({"phase": "serving"}, False), ({"failure": "gone"}, True)]
-    + [({"phase": phase}, True) for phase in ("loading", "comparing", "awaiting-lease")],
+    [({"phase": Phase.SERVING}, False), ({"failure": "gone"}, True)]
+    + [({"phase": phase}, True) for phase in (Phase.LOADING, Phase.COMPARING, Phase.AWAITING_LEASE)],
 )
 def test_a_replica_is_protected_until_its_primary_is_confirmed(primary, is_protected):
     seen = but(but(SHARD, "a1", **primary), "b1", keys=1, linked=False)

@@ -34,7 +34,7 @@ from shardkv_cli.survey.reports import SignOfLife
 from shardkv_cli.survey.verdicts import Verdict, verdict_on
 
 from shardkv.cluster.failover.position import Position
-from shardkv.cluster.phases import ReasonCode
+from shardkv.cluster.phases import Phase, ReasonCode
 from shardkv.errors import ReplyError
 from tests.unit.test_admin_diagnosis import SHARD, said
 from tests.unit.test_admin_risks import but, cluster
@@ -58,9 +58,7 @@ def agreed(seen):
 def without(seen, names, sign=None, flags=("fail",)):
     """These nodes do not answer the tool, and the others have given them these flags."""
     for name in names.split():
-        seen = but(
-            seen, name, flags, failure=f"{name} does not answer", sign_of_life=sign, cluster_state=None, view=None
-        )
+        seen = but(seen, name, flags, failure=f"{name} does not answer", sign_of_life=sign)
     return agreed(seen)
 
 
@@ -206,7 +204,7 @@ def test_fix_refuses_only_the_repairs_that_rest_on_a_node_with_outdated_files(st
         ([without(SHARD, "c1")], "bc", "all nodes of b answer"),
         ([agreed(SHARD)], "z", "all nodes of the cluster answer"),
         ([without(SHARD, "b1 c1", flags=())], "bc", "does not count node b1 of b as failed"),
-        ([without(but(SHARD, "a1", phase="loading"), "b1 c1")], "bc", "a:1 is loading its data"),
+        ([without(but(SHARD, "a1", phase=Phase.LOADING), "b1 c1")], "bc", "a:1 is loading its data"),
         ([without(but(SHARD, "a1", nodes_conf_error="full"), "b1 c1")], "bc", "cannot write its nodes.conf: full"),
         ([without(TWO_SHARDS, "c1 d1")], "cd", "1 shard(s) have no copy left"),
         ([without(cluster("a1 b1 b2"), names) for names in ("b1", "b1 b2")], "b", "since the plan was made"),
@@ -220,7 +218,7 @@ def test_recover_refuses_before_its_first_step(monkeypatch, surveys, hosts, refu
 
 
 def test_recover_continues_from_a_replica_that_is_ahead_of_its_restarted_primary():
-    seen = but(without(SHARD, "c1"), "a1", phase="comparing", keys=1, last_write=Position(1, 5, term=1))
+    seen = but(without(SHARD, "c1"), "a1", phase=Phase.COMPARING, keys=1, last_write=Position(1, 5, term=1))
     for offset, best in ((4, "a1"), (6, "b1")):
         [shard] = plan_shards(but(seen, "b1", keys=1, last_write=Position(1, offset, term=1)))
         assert (shard.best.line.id, shard.may_lose_writes) == (best, True)
@@ -273,7 +271,7 @@ def test_a_key_that_moves_back_is_deleted_only_if_its_owner_has_it(error, is_del
 
 # The last copy
 
-AWAITED = agreed(but(SHARD, "a1", phase="comparing", not_ready="in other words", not_ready_nodes=("b1",)))
+AWAITED = agreed(but(SHARD, "a1", phase=Phase.COMPARING, not_ready="in other words", not_ready_nodes=("b1",)))
 
 
 def test_a_copy_that_a_primary_waits_for_is_protected_even_if_it_is_down():
@@ -300,7 +298,7 @@ def test_no_step_of_a_keeper_erases_it(monkeypatch):
             trio.run(execution.carry_out, step, AWAITED, Access())
 
 
-@pytest.mark.parametrize("seen", [AWAITED, without(SHARD, "a1"), but(SHARD, "a1", phase="loading")])
+@pytest.mark.parametrize("seen", [AWAITED, without(SHARD, "a1"), but(SHARD, "a1", phase=Phase.LOADING)])
 def test_a_keeper_resets_no_returning_node_until_all_primaries_are_confirmed(monkeypatch, seen):
     client = connects_to(monkeypatch, execution)
     monkeypatch.setattr(execution, "read_view", AsyncMock(return_value=agreed(cluster("a1 z1")).nodes[1].view))
@@ -394,7 +392,7 @@ def test_a_reason_comes_from_its_code_and_only_for_an_old_node_from_its_sentence
 
 
 def test_a_primary_that_waits_only_for_replicas_is_confirmed():
-    waiting = replace(SHARD.nodes[0], phase="awaiting-leadership", not_ready="min-replicas-to-write")
+    waiting = replace(SHARD.nodes[0], phase=Phase.AWAITING_LEADERSHIP, not_ready="min-replicas-to-write")
     assert waiting.is_unconfirmed
     assert not replace(waiting, not_ready="", not_ready_code=ReasonCode.TOO_FEW_REPLICAS).is_unconfirmed
 

@@ -12,7 +12,7 @@ from shardkv_cli.cluster.migration.atomic import groups
 from shardkv_cli.commands.fix import repairs
 from shardkv_cli.planning.slot_moves import Move, MoveError, drain, rebalance, reshard, shares_of
 from shardkv_cli.slots import to_ranges
-from shardkv_cli.survey.reports import NodeReport, Survey, slots_of
+from shardkv_cli.survey.reports import AnsweringNode, NodeReport, Survey, slots_of
 from shardkv_cli.survey.view import NodeLine
 
 from shardkv.cluster.clients.front import FRONT_SLOT
@@ -30,7 +30,7 @@ def primary(number: int, *ranges: tuple[int, int], migrating: object = (), impor
         migrating,  # type: ignore[arg-type]  # the stars hide the places
         importing,  # type: ignore[arg-type]  # as above
     )
-    return NodeReport(line, line.address, (own,), "ok", 0)
+    return AnsweringNode(line, line.address, (own,), "ok", 0)
 
 
 THREE = [primary(1, (0, 5460)), primary(2, (5461, 10922)), primary(3, (10923, 16383))]

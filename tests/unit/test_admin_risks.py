@@ -12,7 +12,7 @@ from shardkv_cli.address import Address
 from shardkv_cli.advice.examination import examine
 from shardkv_cli.advice.risks import failover_obstacle, risks
 from shardkv_cli.keeping.assessment import model_of
-from shardkv_cli.survey.reports import NodeReport, Survey
+from shardkv_cli.survey.reports import AnsweringNode, SilentNode, Survey
 from shardkv_cli.survey.view import NodeLine
 
 
@@ -23,7 +23,7 @@ def cluster(*shards, spares="", voters="", quorum=False):
         flags = ("slave",) if primary else ("master",)
         line = NodeLine(name, name[0], int(name[1:]), 0, flags, primary, 1, True, slots)
         durable = {"durability": "agreed", "in_sync": tuple(copies)} if quorum and not primary else {}
-        return NodeReport(line, line.address, None, "ok", votes=name in voters.split(), quorum=quorum, **durable)
+        return AnsweringNode(line, line.address, (), "ok", votes=name in voters.split(), quorum=quorum, **durable)
 
     nodes = []
     for number, (head, *rest) in enumerate(map(str.split, shards)):
@@ -33,13 +33,14 @@ def cluster(*shards, spares="", voters="", quorum=False):
 
 
 def but(seen, name, flags=(), **changes):
-    nodes = [
-        replace(node, line=replace(node.line, flags=node.line.flags + flags), **changes)
-        if node.line.id == name
-        else node
-        for node in seen.nodes
-    ]
-    return replace(seen, nodes=tuple(nodes))
+    """Change one node. With a ``failure`` it falls silent."""
+
+    def changed(node):
+        if "failure" in changes:
+            node = SilentNode(node.line, node.address, "", votes=node.votes)
+        return replace(node, line=replace(node.line, flags=node.line.flags + flags), **changes)
+
+    return replace(seen, nodes=tuple(changed(node) if node.line.id == name else node for node in seen.nodes))
 
 
 def said(seen):

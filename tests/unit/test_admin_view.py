@@ -14,7 +14,7 @@ from shardkv_cli.commands.check import document, summary
 from shardkv_cli.exits import Failure, run
 from shardkv_cli.slots import show_ranges, to_ranges
 from shardkv_cli.survey.asking import awaited_in
-from shardkv_cli.survey.reports import NodeReport, Survey, in_order
+from shardkv_cli.survey.reports import AnsweringNode, NodeReport, SilentNode, Survey, in_order
 from shardkv_cli.survey.tables import durability_of, slot_bar
 from shardkv_cli.survey.view import NodeLine, keys_in, parse_info, parse_nodes, signature
 
@@ -60,13 +60,13 @@ def test_the_in_sync_set_is_read_from_a_primary_and_shown_at_its_replicas() -> N
         f"durability_state:agreed\r\ndurability_copies_in_sync:2\r\ndurability_copy0:node={R},offset=7\r\n"
     )
     assert list(awaited_in(info)) == [R]
-    primary = NodeReport(a, a.address, durability="agreed", in_sync=(R,))
+    primary = AnsweringNode(a, a.address, durability="agreed", in_sync=(R,))
     assert durability_of(primary, None) == "agreed"
-    assert durability_of(NodeReport(r, r.address), primary) == "in sync"
-    assert durability_of(NodeReport(r, r.address), replace(primary, in_sync=())) == "not in sync"
-    assert durability_of(NodeReport(r, r.address, outside_set=True), primary) == "not in sync"
-    assert durability_of(NodeReport(r, r.address, outside_set=True, standby=True), primary) == "standby (slower)"
-    assert durability_of(NodeReport(r, r.address), NodeReport(b, b.address)) == "", "durability is local"
+    assert durability_of(AnsweringNode(r, r.address), primary) == "in sync"
+    assert durability_of(AnsweringNode(r, r.address), replace(primary, in_sync=())) == "not in sync"
+    assert durability_of(AnsweringNode(r, r.address, outside_set=True), primary) == "not in sync"
+    assert durability_of(AnsweringNode(r, r.address, outside_set=True, standby=True), primary) == "standby (slower)"
+    assert durability_of(AnsweringNode(r, r.address), AnsweringNode(b, b.address)) == "", "durability is local"
 
 
 def test_ranges_are_made_and_shown() -> None:
@@ -81,7 +81,7 @@ def node(
 ) -> NodeReport:
     """A report as a survey gives it, with ``line`` marked as its own in its view."""
     mine = view and tuple(replace(seen, flags=(*seen.flags, "myself")) if seen.id == line.id else seen for seen in view)
-    return NodeReport(line, line.address, mine, state if view else None, 0 if view else None, failure)
+    return SilentNode(line, line.address, failure) if failure else AnsweringNode(line, line.address, mine, state, 0)
 
 
 def line(letter: str, first: int, last: int, primary: str | None = None) -> NodeLine:

@@ -24,7 +24,7 @@ from shardkv_cli.keeping.keeper_log import KeeperLog
 from shardkv_cli.keeping.model import Attach, Member, Release, Step
 from shardkv_cli.keeping.planner import Goal
 from shardkv_cli.keeping.up import up
-from shardkv_cli.survey.reports import NodeReport, Survey
+from shardkv_cli.survey.reports import AnsweringNode, NodeReport, SilentNode, Survey
 from shardkv_cli.survey.view import NodeLine
 from trio.testing import MockClock
 
@@ -38,9 +38,9 @@ def seen(*lines: NodeLine, silent: str = "") -> Survey:
 
     def report(node: NodeLine) -> NodeReport:
         if node.id in silent:
-            return NodeReport(node, node.address, failure="cannot be reached")
+            return SilentNode(node, node.address, failure="cannot be reached")
         view = (replace(one, flags=(*one.flags, "myself")) if one is node else one for one in lines)
-        return NodeReport(node, node.address, tuple(view), "ok", 0)
+        return AnsweringNode(node, node.address, tuple(view), "ok", 0)
 
     return Survey(lines[0].address, tuple(map(report, lines)))
 

@@ -11,6 +11,8 @@ from dataclasses import replace
 from itertools import islice
 from typing import Final
 
+from shardkv.cluster.phases import Phase
+
 from ..slots import SLOTS
 from ..survey.reports import NodeReport, Survey
 from ..survey.verdicts import without_reset_nodes
@@ -77,14 +79,16 @@ def _what_clients_notice(seen: Survey) -> str:
 
 def is_serving(primary: NodeReport) -> bool:
     """Whether a primary answers reads."""
-    is_waiting = primary.phase not in ("", "serving", "resigning") or primary.durability == "refusing"
-    return primary.failure is None and primary.cluster_state == "ok" and not is_waiting
+    if primary.failure is not None:
+        return False
+    is_waiting = primary.phase not in (None, Phase.SERVING, Phase.RESIGNING) or primary.durability == "refusing"
+    return primary.cluster_state == "ok" and not is_waiting
 
 
 def _trouble_of(primary: NodeReport) -> str:
     if primary.failure is not None and not primary.line.is_missed:
         return "cannot be asked"
-    if not is_serving(primary):
+    if primary.failure is not None or not is_serving(primary):
         return "refuse requests"
     if primary.write_refusal:
         return "refuse writes"

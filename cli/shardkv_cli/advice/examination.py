@@ -85,7 +85,7 @@ def unhealthy(seen: Survey) -> Iterator[Finding]:
             yield Finding("failing", f"{node.address} is marked as failed", place)
         elif "fail?" in node.line.flags:
             yield Finding("failing", f"{seen.asked} suspects that {node.address} has failed", place)
-        if node.cluster_state not in (None, "ok"):
+        if node.failure is None and node.cluster_state not in (None, "ok"):
             yield Finding("state", f"{node.address} reports the cluster's state as {node.cluster_state}", place)
 
 
@@ -115,7 +115,7 @@ def open_slots(seen: Survey) -> Iterator[Finding]:
 
 def slots_in_doubt(seen: Survey) -> Iterator[Finding]:
     """Slots that their owner refuses, because the target of their migration may have taken them."""
-    for node in seen.nodes:
+    for node in seen.answering:
         if slots := ", ".join(slots for slots, _ in node.doubts):
             text = f"{node.address} refuses slots {slots} until it learns whether their new owner has taken them"
             yield Finding("in-doubt", text, (str(node.address),))
@@ -144,20 +144,24 @@ def unlinked(seen: Survey) -> Iterator[Finding]:
 def not_ready(seen: Survey) -> Iterator[Finding]:
     """Primaries that refuse reads or writes, and nodes that are stopping or cannot write their nodes.conf."""
     for node in seen.nodes:
-        place, kind = (str(node.address),), "durability" if node.durability == "refusing" else "not-ready"
-        if node.not_ready and (node.line.slots or node.is_unconfirmed or node.phase == "stopping"):
-            yield Finding(kind, f"{node.address} is not ready ({node.phase}): {node.not_ready}", place)
+        place, kind = (
+            (str(node.address),),
+            "durability" if node.failure is None and node.durability == "refusing" else "not-ready",
+        )
+        if node.not_ready and (node.line.slots or node.is_unconfirmed or node.is_stopping):
+            phase = f" ({node.phase.value})" if node.phase else ""
+            yield Finding(kind, f"{node.address} is not ready{phase}: {node.not_ready}", place)
         elif kind == "durability":
             yield Finding(kind, f"{node.address} refuses reads and writes: durability quorum cannot be met now", place)
         elif node.line.slots and node.write_refusal:
             yield Finding("refuses-writes", f"{node.address} refuses writes: {node.write_refusal}", place)
-        if node.nodes_conf_error:
+        if node.failure is None and node.nodes_conf_error:
             yield Finding("not-ready", f"{node.address} cannot write its nodes.conf: {node.nodes_conf_error}", place)
 
 
 def stuck_transactions(seen: Survey) -> Iterator[Finding]:
     """Primaries with keys that a transaction across shards has kept locked for seconds."""
-    for node in seen.nodes:
+    for node in seen.answering:
         if node.line.is_primary and node.oldest_lock_ms >= STUCK_MS:
             text = f"{node.address} has keys that a transaction has locked for {node.oldest_lock_ms // 1000} s"
             for owner in seen.nodes:
@@ -169,7 +173,7 @@ def stuck_transactions(seen: Survey) -> Iterator[Finding]:
 def bad_certificates(seen: Survey) -> Iterator[Finding]:
     """Certificates that peers refuse, or that expire soon. Open links hide that until the next restart or failover."""
     expiring: dict[tuple[str, int], list[str]] = {}
-    for node in seen.nodes:
+    for node in seen.answering:
         if node.certificate_problem:
             text = f"the other nodes cannot make new links with {node.address}: {node.certificate_problem}"
             yield Finding("certificate", text, (str(node.address),))
@@ -185,9 +189,9 @@ def bad_certificates(seen: Survey) -> Iterator[Finding]:
 
 def missing_modules(seen: Survey) -> Iterator[Finding]:
     """Nodes that lack a module of other nodes. It is only a warning, since every rolling upgrade passes this state."""
-    everywhere = {name for node in seen.nodes for name in node.modules}
-    for node in seen.nodes:
-        if node.failure is None and (missing := ", ".join(sorted(everywhere - node.modules))):
+    everywhere = {name for node in seen.answering for name in node.modules}
+    for node in seen.answering:
+        if missing := ", ".join(sorted(everywhere - node.modules)):
             text = f"{node.address} lacks modules that other nodes have: {missing}"
             yield Finding("modules", text, (str(node.address),), serious=False)
 
@@ -264,16 +268,16 @@ def too_few_voters(seen: Survey) -> Iterator[Finding]:
 
 def missing_endpoints(seen: Survey) -> Iterator[Finding]:
     """Nodes that could not serve the endpoint ports of the others if they became the front."""
-    able = [node for node in seen.nodes if node.failure is None and not node.is_witness]
+    able = [node for node in seen.answering if not node.is_witness]
     lacking = tuple(str(node.address) for node in able if not node.endpoint_port)
-    if lacking and any(node.endpoint_port for node in seen.nodes):
+    if lacking and any(node.endpoint_port for node in seen.answering):
         yield Finding("endpoint", f"the other nodes have an endpoint-port, but not {', '.join(lacking)}", lacking)
 
 
 def foreign_replicas(seen: Survey) -> Iterator[Finding]:
     """Servers that replicate a primary without being members, as a replaced node does if it is started again."""
     members = {place for node in seen.nodes for place in (node.address, node.line.address)}
-    for node in seen.nodes:
+    for node in seen.answering:
         # A member may replicate from another address than the one for clients, so the numbers must differ too.
         has_more = len(node.followers) > sum(each.line.primary == node.line.id for each in seen.nodes)
         if has_more and (places := tuple(str(place) for place in node.followers if place not in members)):
@@ -286,7 +290,7 @@ def foreign_replicas(seen: Survey) -> Iterator[Finding]:
 
 def replaced_data(seen: Survey) -> Iterator[Finding]:
     """The files that nodes have kept, because a full sync or a reset has replaced data that may exist nowhere else."""
-    for node in seen.nodes:
+    for node in seen.answering:
         if folders := ", ".join(node.replaced_data):
             text = f"{node.address} keeps its data from before a full sync or a reset in its directory: {folders}"
             yield Finding("replaced-data", text, (str(node.address),), serious=False)

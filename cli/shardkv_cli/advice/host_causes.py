@@ -11,7 +11,7 @@ from ..server_texts import disk_error_in
 from ..shell_commands import admin_command, redis_cli_command, waiting_command
 from ..survey.copies import heirs_of
 from ..survey.intentions import HOST_CHANGE, WANTED_REPLICAS, Change, unfinished_change
-from ..survey.reports import NodeReport, Survey, voters_of
+from ..survey.reports import NodeReport, Survey, address_of, voters_of
 from ..survey.verdicts import Verdict, has_shown_life, how_to_reach, verdict_on, was_reset
 from .findings import Cause, Finding
 from .remedies import absent_nodes, for_reset_node, host_name, needs_recovery, recovery_command
@@ -28,7 +28,7 @@ _MOST_NEW_HOSTS: Final = 4
 
 def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
     """The causes that concern hosts, the most urgent first."""
-    full = {str(node.address) for node in seen.nodes if node.is_full}
+    full = {str(node.address) for node in seen.answering if node.is_full}
 
     def symptoms(kinds: Collection[str]) -> list[Finding]:
         return [
@@ -38,7 +38,7 @@ def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
         ]
 
     causes, silent = [], [node for node in absent_nodes(seen) if not node.has_disk_fault]
-    faulty = [node for node in seen.nodes if node.has_disk_fault or node.nodes_conf_error]
+    faulty = [node for node in seen.nodes if node.has_disk_fault or (node.failure is None and node.nodes_conf_error)]
     lost = [node for node in silent if verdict_on(seen, node).is_lost]
     hidden = [node for node in silent if node not in lost]
     for step in dict.fromkeys(map(how_to_reach, hidden)):
@@ -47,7 +47,8 @@ def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
         # Nodes that refuse this tool often refuse their peers too.
         causes.append(Cause(lines, [step], symptoms(_OUTAGE if has_shown_life(nodes[0]) else {"unreachable"})))
     if faulty:  # A node that cannot write cannot take part in a recovery either.
-        error = faulty[0].nodes_conf_error or disk_error_in(faulty[0].not_ready)
+        first = faulty[0]
+        error = (first.failure is None and first.nodes_conf_error) or disk_error_in(first.not_ready)
         text = f"{_named(seen, faulty)} cannot write to disk: {error}."
         causes.append(Cause([text], _advice_for_disks(seen, faulty), symptoms(_OUTAGE)))
     if lost:
@@ -95,10 +96,6 @@ def _not_reinstalled(seen: Survey, lost: Sequence[NodeReport]) -> list[NodeRepor
     return [node for node in lost if verdict_on(seen, node) is not Verdict.REINSTALLED]
 
 
-def _place(node: NodeReport) -> Address:
-    return node.former_address or node.address
-
-
 def _are_whole_hosts(seen: Survey, nodes: Sequence[NodeReport]) -> bool:
     hosts = {node.host for node in nodes}
     return "" not in hosts and sum(node.host in hosts for node in seen.nodes) == len(nodes)
@@ -110,9 +107,8 @@ def _named(seen: Survey, nodes: Sequence[NodeReport]) -> str:
     if _are_whole_hosts(seen, nodes):
         hosts = sorted({node.host for node in nodes})
         return f"the host{'s' * (len(hosts) > 1)} {' and '.join(hosts)} ({len(nodes)} node{plural})"
-    return (
-        f"the node{plural} {', '.join(sorted(str(_place(node)) if node.host else host_name(node) for node in nodes))}"
-    )
+    names = sorted(str(address_of(node)) if node.host else host_name(node) for node in nodes)
+    return f"the node{plural} {', '.join(names)}"
 
 
 def _are_several(seen: Survey, nodes: Sequence[NodeReport]) -> bool:
@@ -162,9 +158,9 @@ def _way_without(seen: Survey, lost: Sequence[NodeReport]) -> tuple[str, str]:
         return f"this removes {_named(seen, lost[:1])}", admin_command("remove-node", seen.asked, lost[0].line.id[:8])
     if not _not_reinstalled(seen, first):
         return "this fills the new nodes from the other hosts", Change(
-            sorted(map(_place, first)), first[0].host
+            sorted(map(address_of, first)), first[0].host
         ).command(seen.asked)
-    new = sorted(Address("NEW_HOST", _place(node).port) for node in first)
+    new = sorted(Address("NEW_HOST", address_of(node).port) for node in first)
     return f"start empty nodes on a NEW_HOST, and replace {first[0].host}", Change(new, first[0].host).command(
         seen.asked
     )
@@ -177,7 +173,9 @@ def _advice_for_reset(seen: Survey, node: NodeReport) -> list[str]:
 
 def _advice_for_disks(seen: Survey, faulty: Sequence[NodeReport]) -> list[str]:
     first = "make room on that disk or repair it, but delete nothing in appendonlydir."
-    if saves := [redis_cli_command(node.address, "BGSAVE") for node in faulty if node.save_failed]:
+    if saves := [
+        redis_cli_command(node.address, "BGSAVE") for node in faulty if node.failure is None and node.save_failed
+    ]:
         return [f"{first} Then save:", "; ".join(saves)]
     if any(not node.has_disk_fault for node in absent_nodes(seen)):  # The cluster does not become healthy by waiting.
         return [f"{first} Then check again."]

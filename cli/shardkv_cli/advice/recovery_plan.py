@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
+from shardkv.cluster.phases import Phase
+
 from ..exits import Unchanged
 from ..slots import show_ranges
 from ..survey.copies import heirs_of, is_ahead, running_replicas
-from ..survey.reports import NodeReport, Survey, voters_of
+from ..survey.reports import AnsweringNode, NodeReport, Survey, voters_of
 from ..survey.verdicts import has_shown_life, require_lost, why_not_lost
 from .remedies import absent_nodes, host_name
 
@@ -18,7 +20,7 @@ class ShardPlan:
     """A shard's present primary, and the copy from which it continues. That is None if no copy is left."""
 
     primary: NodeReport
-    best: NodeReport | None
+    best: AnsweringNode | None
 
     @property
     def may_lose_writes(self) -> bool:
@@ -30,7 +32,7 @@ class ShardPlan:
         if self.best is None:
             return f"{slots} have no copy left. All their keys are lost, and the other shards get these slots."
         risk = "Any write that only the lost nodes have is lost." if self.may_lose_writes else "No write is lost."
-        if self.best is self.primary and self.primary.phase == "comparing" and not _tells_last_write(self.primary):
+        if self.best is self.primary and self.best.phase is Phase.COMPARING and not _tells_last_write(self.best):
             return f"{slots} continue from {self.best.address}, or from a replica if that has more writes. {risk}"
         return f"{slots} continue from {self.best.address} ({self.best.keys} keys). {risk}"
 
@@ -49,17 +51,17 @@ def next_takeover(seen: Survey) -> NodeReport | None:
     return next((replica for shard in shards for replica in running_replicas(seen, shard.primary)), None)
 
 
-def _best_copy(seen: Survey, primary: NodeReport) -> NodeReport | None:
+def _best_copy(seen: Survey, primary: NodeReport) -> AnsweringNode | None:
     """A restarted primary that cannot tell its last write stays for now. It compares its data with the replicas' by
     itself once the lost nodes are forgotten."""
     heir = next(iter(heirs_of(seen, primary)), None)
     if primary.failure is not None:
         return heir
-    may_lack_writes = primary.phase == "comparing" and _tells_last_write(primary)
+    may_lack_writes = primary.phase is Phase.COMPARING and _tells_last_write(primary)
     return heir if heir and may_lack_writes and is_ahead(heir, primary) else primary
 
 
-def _tells_last_write(node: NodeReport) -> bool:
+def _tells_last_write(node: AnsweringNode) -> bool:
     return node.last_write is not None and bool(node.last_write.offset or not node.keys)
 
 
@@ -84,7 +86,7 @@ def obstacles(seen: Survey) -> Iterator[str]:
     for node in survivors:
         if node.nodes_conf_error:
             yield f"{node.address} cannot write its nodes.conf: {node.nodes_conf_error}"
-        if node.phase == "loading":
+        if node.phase is Phase.LOADING:
             yield f"{node.address} is loading its data"
         if node.own is not None and (node.own.primary, node.own.slots) != (node.line.primary, node.line.slots):
             yield f"{node.address} and {seen.asked} disagree about its role or its slots"

@@ -10,6 +10,8 @@ from dataclasses import replace
 from itertools import combinations
 from typing import Final
 
+from shardkv.cluster.phases import Phase
+
 from ..address import Address
 from ..planning.plan import Member
 from ..shell_commands import admin_command, redis_cli_command, waiting_command
@@ -51,7 +53,7 @@ def needs_recovery(seen: Survey) -> bool:
     """Whether a shard that still has a copy waits for nodes that do not answer."""
     if not (lost := absent_nodes(seen)):
         return False
-    is_waiting = any(node.quorum and node.line.slots and node.is_unconfirmed for node in seen.nodes)
+    is_waiting = any(node.quorum and node.line.slots and node.is_unconfirmed for node in seen.answering)
     return is_waiting or has_lost_most_voters(seen) or any(node.line.slots and heirs_of(seen, node) for node in lost)
 
 
@@ -107,7 +109,8 @@ def _fix(seen: Survey, node: NodeReport) -> Advice:
 
 def _for_uncovered_slots(seen: Survey, node: NodeReport) -> Advice:
     """The peers of a node that has dropped slots may still count them as its own, so ``fix`` has to ask that node."""
-    if len(seen.nodes) == 1 and not (node.line.slots or node.keys):  # With all slots, it would be a second cluster.
+    if len(seen.nodes) == 1 and not (node.line.slots or (node.failure is None and node.keys)):
+        # With all slots, it would be a second cluster.
         return Advice(
             f"{seen.asked} is empty, and belongs to no cluster. For a new cluster, use create-cluster. If its host was "
             "reinstalled, ask a node of another host",
@@ -152,20 +155,21 @@ def _for_strangers(seen: Survey, node: NodeReport, unknown: NodeReport) -> Advic
                 "writes that the other lacks. Do not let them meet. Stop the nodes of one side, and keep their "
                 "directories for the keys that you need. Then check the other side."
             )
-    place = Address(unknown.ip or unknown.address.host, unknown.address.port)  # CLUSTER MEET takes no host name.
+    ip = unknown.ip if unknown.failure is None else ""  # CLUSTER MEET takes no host name.
+    place = Address(ip or unknown.address.host, unknown.address.port)
     command = redis_cli_command(node.address, *Member(unknown.line.id, place, unknown.line.bus_port).meeting)
     return Advice(f"Introduce {node.address} to the nodes that it does not know", command)
 
 
 def _for_unlinked_replica(seen: Survey, node: NodeReport) -> Advice:
     primary = seen.primary_of(node)
-    if node.has_disk_fault or node.phase == "loading":
+    if node.has_disk_fault or node.phase is Phase.LOADING:
         return _for_refusal(seen, node)
     if primary is None:
         return _for_disagreement(seen, node)
     if primary.failure is not None:
         return for_lost_node(seen, primary)
-    if primary.is_unconfirmed or primary.phase == "loading":
+    if primary.is_unconfirmed or primary.phase is Phase.LOADING:
         return _for_refusal(seen, primary)
     return Advice(
         f"If {node.address} stays without a link, correct the password, TLS option or firewall that its log points to, "
@@ -175,7 +179,7 @@ def _for_unlinked_replica(seen: Survey, node: NodeReport) -> Advice:
 
 
 def _for_slots_in_doubt(seen: Survey, node: NodeReport) -> Advice:
-    targets = {target for _, target in node.doubts}
+    targets = {target for _, target in node.doubts} if node.failure is None else set()
     for target in seen.nodes:
         if target.line.id in targets:
             return for_lost_node(seen, target).after(
@@ -187,7 +191,7 @@ def _for_slots_in_doubt(seen: Survey, node: NodeReport) -> Advice:
 def _for_transaction(seen: Survey, node: NodeReport) -> Advice:
     if any(each.failure is not None and each.line.slots for each in seen.nodes):
         return _for_outage(seen, node)
-    first = seen.nodes[0]  # any node passes the command on
+    first = seen.answering[0]  # any node passes the command on
     place = Address(first.address.host, first.endpoint_port or first.address.port)
     return Advice(
         "If a script holds the keys, end it. Its writes so far stay, and the rest of its MULTI is not run",
@@ -196,14 +200,14 @@ def _for_transaction(seen: Survey, node: NodeReport) -> Advice:
 
 
 def _for_refusal(seen: Survey, node: NodeReport) -> Advice:
-    if node.phase in ("loading", "stopping"):
-        return _wait(seen, f"Let {node.address} finish {node.phase}, and start it if it ends.")
-    if node.nodes_conf_error and not node.has_disk_fault:
+    if node.phase in (Phase.LOADING, Phase.STOPPING):
+        return _wait(seen, f"Let {node.address} finish {node.phase.value}, and start it if it ends.")
+    if node.failure is None and node.nodes_conf_error and not node.has_disk_fault:
         return _wait(seen, f"Make room on the disk of {node.address}, or repair it.")
     if node.has_disk_fault:
         save = redis_cli_command(node.address, "BGSAVE")
         return Advice(f"Make room on the disk of {node.address}, or repair it. Then save", save)
-    if node.is_unconfirmed:
+    if node.failure is not None or node.is_unconfirmed:
         return _for_outage(seen, node)
     has_majority = 2 * sum(each.failure is None for each in seen.nodes) > len(seen.nodes)
     if node.lacks_replicas and (has_majority or node.voters_record_sets):

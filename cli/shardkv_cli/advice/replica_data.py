@@ -26,7 +26,7 @@ async def compare_replicas(seen: Survey, access: Access, *, data: bool, progress
         told = partial(progress.update, f"Keys of {primary.address} compared")
         return await compare_shard(primary.address, replicas, access, data=data, progress=told) if replicas else []
 
-    primaries = [node for node in seen.nodes if node.line.slots and _is_up(node) and not node.not_ready]
+    primaries = [node for node in seen.answering if node.line.slots and _is_up(node) and not node.not_ready]
     if data:  # one shard after the other, because they may share hosts
         return [result for primary in primaries for result in await compare(primary)]
     primaries = [node for node in primaries if not (node.version or "").startswith(("redis", "valkey"))]

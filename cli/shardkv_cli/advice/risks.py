@@ -14,7 +14,7 @@ from ..planning.placement import overlap
 from ..planning.plan import FEWEST_VOTERS
 from ..planning.voters import best_voters
 from ..shell_commands import admin_command, redis_cli_command
-from ..survey.reports import NodeReport, Survey, voters_of
+from ..survey.reports import AnsweringNode, NodeReport, Survey, voters_of
 
 KINDS: Final = frozenset({"ineligible", "host-votes", "host-nodes", "host-shard", "host-replicas"})
 
@@ -69,7 +69,7 @@ def risks(seen: Survey) -> Iterator[Risk]:
         yield from _too_few_replicas(seen, domains)
 
 
-def electable_shards(seen: Survey) -> list[list[NodeReport]]:
+def electable_shards(seen: Survey) -> list[list[AnsweringNode]]:
     """Each live primary, followed by the replicas that would stand for election."""
     return [
         [owner, *(replica for replica in replicas if not _never_elected(replica, owner))]
@@ -88,7 +88,7 @@ def _places(nodes: Sequence[NodeReport]) -> tuple[str, ...]:
 # Replicas -----------------------------------------------------------------------------------------------------------
 
 
-def _never_elected(replica: NodeReport, primary: NodeReport) -> str:
+def _never_elected(replica: AnsweringNode, primary: NodeReport) -> str:
     """Why a replica would never stand for election. One that has yet to catch up is a finding of its own."""
     if "nofailover" in replica.line.flags:
         return f"it has cluster-replica-no-failover ({_setting(replica, 'cluster-replica-no-failover no')})"
@@ -96,14 +96,14 @@ def _never_elected(replica: NodeReport, primary: NodeReport) -> str:
     return outside.text if outside is not None and not outside.passing else ""
 
 
-def is_catching_up(replica: NodeReport, primary: NodeReport) -> bool:
+def is_catching_up(replica: AnsweringNode, primary: AnsweringNode) -> bool:
     """Whether a replica has yet to join the in-sync set of ``durability quorum``. A standby has caught up."""
     outside = not (replica.is_in_sync_with(primary) or replica.standby)
     return replica.quorum and primary.quorum and bool(primary.line.slots) and outside
 
 
-def _outside_the_set(replica: NodeReport, primary: NodeReport) -> Obstacle | None:
-    if not primary.quorum or replica.is_in_sync_with(primary):
+def _outside_the_set(replica: AnsweringNode, primary: NodeReport) -> Obstacle | None:
+    if primary.failure is not None or not primary.quorum or replica.is_in_sync_with(primary):
         return None
     if not replica.quorum:
         repair = f"run {admin_command('config', primary.address, 'set', 'durability', 'quorum')}"
@@ -189,7 +189,7 @@ def _crowded_voters(seen: Survey, domains: Sequence[_Domain]) -> Iterator[Risk]:
 def _crowded_nodes(seen: Survey, domains: Sequence[_Domain]) -> Iterator[Risk]:
     """Quorum durability needs a majority of all nodes, unless the voters alone record the in-sync sets."""
     members = [node for node in seen.nodes if node.line.joined]
-    if any(node.quorum and node.line.slots and not node.voters_record_sets for node in members):
+    if any(node.quorum and node.line.slots and not node.voters_record_sets for node in seen.answering):
         for domain in (domain for domain in domains if 2 * len(domain.ids) >= len(members)):
             nodes = domain.among(members)
             text = (
@@ -248,9 +248,7 @@ def _separation(
         return "the exchange of replicas above repairs this too"
     replicate = partial(admin_command, "replicate", seen.asked)
     elsewhere = {node.line.id: node for node in owners if node.line.id not in domain.ids}
-    free = [
-        node for node in seen.nodes if node.line.id not in domain.ids and not node.failure and node.line.id not in used
-    ]
+    free = [node for node in seen.answering if node.line.id not in domain.ids and node.line.id not in used]
     free.sort(key=lambda node: overlap(node, copies))
     for node in free:
         if node.line.is_primary and not node.line.slots and not node.votes:

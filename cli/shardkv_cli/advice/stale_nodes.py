@@ -48,7 +48,7 @@ def stale_nodes(seen: Survey) -> Iterator[tuple[Finding, Advice]]:
 
 def _is_given_up(seen: Survey, node: NodeReport) -> bool:
     """The node itself may not know it yet, or may run a version that cannot."""
-    return node.failure is None and any(node.line.id in other.given_up for other in seen.nodes)
+    return node.failure is None and any(node.line.id in other.given_up for other in seen.answering)
 
 
 def _for_given_up(seen: Survey) -> Advice:

@@ -19,7 +19,7 @@ from ..advice.findings import Finding
 from ..exits import Failure, Resumable, Unchanged, Unverified
 from ..survey.asking import survey
 from ..survey.copies import why_irreplaceable
-from ..survey.reports import NodeReport, Survey
+from ..survey.reports import AnsweringNode, NodeReport, Survey
 
 R = TypeVar("R")
 #: The findings that make moving slots unsafe.
@@ -97,7 +97,7 @@ def find(seen: Survey, word: str) -> NodeReport:
     if not found and address is not None:
         places = _resolved(address)
         found = [node for node in seen.nodes if places & {node.address, node.line.address}]
-        found = found or [node for node in seen.nodes if Address(node.ip, node.address.port) in places]
+        found = found or [node for node in seen.answering if Address(node.ip, node.address.port) in places]
     if len(found) == 1:
         return found[0]
     raise Failure(f"{word!r} names {'no node' if not found else f'{len(found)} nodes'} of this cluster")
@@ -122,7 +122,7 @@ def not_a_primary(seen: Survey, replica: NodeReport) -> Failure:
     return Unchanged(f"{replica.address} is a replica{primary}: name a primary")
 
 
-def primaries_of(seen: Survey) -> list[NodeReport]:
+def primaries_of(seen: Survey) -> list[AnsweringNode]:
     """The primaries that can be reached."""
     return [node for node in seen.nodes if node.line.is_primary and node.line.joined and node.failure is None]
 

@@ -108,7 +108,7 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool, data: 
         diagnosis, warnings = diagnose(seen, findings)
         show(*(map(printable, diagnosis) if diagnosis else [nodes_table(seen.nodes)]))
         show(*(f"warning: {printable(finding.text)}" for finding in warnings))
-        soonest = min((left for node in seen.nodes for _, left in node.certificates), default=0)
+        soonest = min((left for node in seen.answering for _, left in node.certificates), default=0)
         if soonest > 0 and not diagnosis:
             show(f"The first TLS certificate expires in {soonest // _DAY} day(s).")
         if data:

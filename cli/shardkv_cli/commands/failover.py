@@ -140,7 +140,9 @@ def failover(
         old = next((head for head in seen.nodes if head.line.id == successor.line.primary), None)
         line = f"{successor.address} takes the place of {old.address if old is not None else 'its primary'}"
         # Whether a takeover would erase keys is the node's decision, which those before 0.11.0 do not make.
-        if (force and not successor.has_copy) or (takeover and successor.has_data_of_another_shard):
+        if successor.failure is None and (
+            (force and not successor.has_copy) or (takeover and successor.has_data_of_another_shard)
+        ):
             reason = successor.no_copy_because or "it still has the data of another shard"
             raise Unchanged(f"{successor.address} cannot take over: {reason}", hint="see check")
         if not takeover:

@@ -29,7 +29,7 @@ from ..render import Progress, errors_as_json, finish, print_lines, show
 from ..slots import SLOTS, show_ranges, to_ranges
 from ..survey import definitions
 from ..survey.asking import survey
-from ..survey.reports import NodeReport, Survey, slots_of
+from ..survey.reports import AnsweringNode, NodeReport, Survey, slots_of
 from .lost_slots import assign, forget_shards, lost_primaries, require_no_other_keys, takers_among
 
 
@@ -95,9 +95,9 @@ def repairs(seen: Survey) -> list[Repair]:
     return sorted(todo, key=lambda repair: repair.how == "wait")
 
 
-def _importers(heads: Sequence[NodeReport]) -> dict[int, list[NodeReport]]:
+def _importers(heads: Sequence[AnsweringNode]) -> dict[int, list[AnsweringNode]]:
     """The nodes that report importing each slot."""
-    found: dict[int, list[NodeReport]] = {}
+    found: dict[int, list[AnsweringNode]] = {}
     for node in heads:
         for slot, _ in node.own.importing if node.own is not None else ():
             found.setdefault(slot, []).append(node)
@@ -179,7 +179,7 @@ def _require_service(seen: Survey) -> None:
     lost = [node for node in seen.nodes if node.failure is not None]
     if owner := next((node for node in lost if node.line.slots), None):
         raise Failure(f"the slots {show_ranges(owner.line.slots)} are not served. {for_lost_node(seen, owner)}")
-    if has_lost_most_voters(seen) or (2 * len(lost) >= len(seen.nodes) and any(node.quorum for node in seen.nodes)):
+    if has_lost_most_voters(seen) or (2 * len(lost) >= len(seen.nodes) and any(node.quorum for node in seen.answering)):
         raise Failure(f"too many nodes are down. {for_lost_node(seen, lost[0])}")
 
 

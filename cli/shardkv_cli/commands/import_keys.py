@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Callable, Mapping
 from contextlib import AsyncExitStack, aclosing
 from dataclasses import dataclass
 from functools import wraps
@@ -250,7 +250,7 @@ async def copy_definitions(source: Address, outside: Access, seen: Survey, acces
 async def bring(
     source: Address,
     outside: Access,
-    owners: dict[int, NodeReport],
+    owners: Mapping[int, NodeReport],
     access: Access,
     total: int,
     copy: bool,

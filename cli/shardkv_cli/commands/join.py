@@ -3,6 +3,9 @@
 It runs beside each node. Every round reads the nodes' state and takes one step, so it may be killed at any moment. Only
 the first peer begins a cluster, and only if all peers answer and none knows of any slots; so a node with an empty disk
 never begins a second one. Nothing is forced: without most voters it waits for the operator.
+
+It removes a member that has failed, without the verdict that this member is lost. It gives up no data by that: the
+primary serves, and every peer has copied its data. The operator has also left that member out of the peers.
 """
 
 from __future__ import annotations
@@ -22,7 +25,7 @@ from ..planning.plan import FEWEST_VOTERS, MOST_VOTERS, ClusterPlan, arrange
 from ..render import Progress, errors_as_json, finish, show
 from ..survey.asking import read_view, survey
 from ..survey.reports import NodeReport, Survey
-from ..survey.verdicts import Verdict, has_failed, verdict_on, was_reset
+from ..survey.verdicts import has_failed, was_reset
 from ..survey.view import NodeLine
 from ..waiting import PATIENCE
 from .members import attach, join, remove_from_cluster, without_ban
@@ -81,12 +84,13 @@ def _serving_primary(seen: Survey, *, may_lack_votes: bool = False) -> NodeRepor
     owners = [node for node in seen.nodes if node.line.slots]
     if len(owners) != 1:
         raise Failure(f"the cluster of {seen.asked} has {len(owners)} shards, and join is for one; use add-node")
-    if verdict_on(seen, owners[0]) is not Verdict.ANSWERS or (owners[0].cluster_state != "ok" and not may_lack_votes):
+    [owner] = owners
+    if owner.failure is not None or was_reset(seen, owner) or (owner.cluster_state != "ok" and not may_lack_votes):
         raise Failure(
             "no primary serves yet (only if most voters are lost for good: run failover --takeover on a surviving "
             "replica, or voters --auto --force on a surviving primary)"
         )
-    return owners[0]
+    return owner
 
 
 async def _settle(seen: Survey, own: str, views: Sequence[View | Failure], access: Access) -> str:
@@ -103,8 +107,8 @@ async def _settle(seen: Survey, own: str, views: Sequence[View | Failure], acces
         await attach(seen, me, primary, access)
         return f"became a replica of {primary.address}"
     ids = _ids_of(views, own)
-    present = {node.line.id for node in seen.nodes if verdict_on(seen, node) is Verdict.ANSWERS}
-    if not all(peer in present and members[peer].linked for peer in ids):
+    present = {node.line.id: node for node in seen.answering if not was_reset(seen, node)}
+    if not all(peer in present and present[peer].linked for peer in ids):
         raise Failure("not all peers have joined and copied the data")
     for node in seen.nodes:
         if node.line.id not in ids and node.line.id not in present:

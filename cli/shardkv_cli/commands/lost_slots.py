@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import chain, combinations
 
+from shardkv.cluster.phases import Phase
+
 from ..access import Access
 from ..advice.remedies import absent_nodes, for_lost_node, has_lost_most_voters
 from ..client import all_or_first_failure, connect, each
@@ -17,12 +19,12 @@ from ..shell_commands import redis_cli_command
 from ..slots import show_ranges, to_ranges
 from ..survey.asking import read_view, survey
 from ..survey.copies import heirs_of, takeover_by
-from ..survey.reports import NodeReport, Survey
+from ..survey.reports import NodeReport, SilentNode, Survey
 from ..survey.verdicts import require_lost
 from .members import remove_from_cluster
 
 
-def lost_primaries(seen: Survey) -> list[NodeReport]:
+def lost_primaries(seen: Survey) -> list[SilentNode]:
     """The primaries with slots of whose shard no copy answers. Raises Failure if they cannot be given up."""
     lost = [node for node in seen.nodes if node.line.slots and node.failure is not None and not heirs_of(seen, node)]
     ids = {node.line.id for node in lost}
@@ -66,7 +68,7 @@ async def require_no_other_keys(seen: Survey, slots: Sequence[int], access: Acce
             counts = await keys_by_slot(client, slots)
         return {slot for slot in slots if counts.get(slot, 1)}  # A node that is loading may have any.
 
-    running = [node for node in seen.nodes if node.own is not None and (node.keys or node.phase == "loading")]
+    running = [node for node in seen.nodes if node.own is not None and (node.keys or node.phase is Phase.LOADING)]
     found = all_or_first_failure(await each(running, filled_slots))
     filled = {node.line.id: held for node, held in zip(running, found, strict=True)}
     heads = {node.line.id for node in primaries_of(seen)}

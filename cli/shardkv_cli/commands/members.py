@@ -48,7 +48,7 @@ from ..survey.asking import read_linked, read_options, read_view, survey
 from ..survey.configuration import configurations
 from ..survey.copies import running_replicas
 from ..survey.intentions import WANTED_REPLICAS
-from ..survey.reports import NodeReport, Survey
+from ..survey.reports import AnsweringNode, NodeReport, Survey
 from ..survey.verdicts import require_lost, without_reset_nodes
 from ..waiting import POLL_SECONDS, until
 from .reshard import lines_of
@@ -240,7 +240,7 @@ def primary_for(member: Member, seen: Survey) -> NodeReport:
     if not (shards := without_reset_nodes(seen).live_shards()):
         raise Unchanged("no primary with slots answers; if one has failed, wait for its failover")
     # The cluster may know the node's host by a name.
-    hosts = {node.ip: node.host for node in seen.nodes} | {node.host: node.host for node in seen.nodes}
+    hosts = {node.ip: node.host for node in seen.answering} | {node.host: node.host for node in seen.nodes}
     place = Address(hosts.get(member.host, member.host), member.address.port)
     return choose_shard(replace(member, address=place), shards)[0]
 
@@ -312,7 +312,7 @@ def add_node(
         with if_unfinished(f"it may have joined in part: run {undo}, and then add it again"):
             member = run(lambda: without_ban(seen, new, member, access))
             run(lambda: join_or_reset(seen, member, head, access))
-        if all(node.cluster_state == "ok" for node in members):
+        if all(node.failure is None and node.cluster_state == "ok" for node in members):
             run(lambda: wait_until_serving(new, access))
         advice = _how_to_keep(seen, head) if head else run(lambda: _how_to_give_slots(new, member, address, access))
     finish("add-node", "done", as_json, f"Added {line}; all nodes know it.{advice}", id=member.id, role=role)
@@ -321,7 +321,7 @@ def add_node(
 # remove-node --------------------------------------------------------------------------------------------------------
 
 
-def reassign_replicas(seen: Survey, leaving: NodeReport) -> list[tuple[NodeReport, NodeReport]]:
+def reassign_replicas(seen: Survey, leaving: NodeReport) -> list[tuple[AnsweringNode, AnsweringNode]]:
     """Each running replica of a node that leaves, with the primary that it gets instead."""
     shards = [shard for shard in seen.live_shards() if shard[0].line.id != leaving.line.id]
     pairs = []

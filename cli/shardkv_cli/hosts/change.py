@@ -92,9 +92,9 @@ class HostChange:
         """Make the plan and verify it, without changing anything."""
         seen, note = await self._first_look()
         joined, strangers = await self._sort_new_nodes(self._new, seen)
-        has_begun = note is not None or any(node.host_change == self._change for node in seen.nodes)
+        has_begun = note is not None or any(node.host_change == self._change for node in seen.answering)
         self._find_leaving(seen, joined, may_be_done=has_begun or bool(joined and not strangers))
-        staying = [node for node in seen.nodes if node.is_live and node.line.id not in self._leaving]
+        staying = [node for node in seen.answering if node.is_live and node.line.id not in self._leaving]
         # A node that joins never hears of failed ones, so the node that knows most is asked from now on.
         contact = max(staying or seen.nodes, key=lambda node: len(node.view or ()))
         self._contact = contact.address
@@ -183,7 +183,12 @@ class HostChange:
             members = [NewNode(contact.line.id, contact.address, contact.line.bus_port), *strangers]
             show(*await require_compatible(members, self._access, replicas=True), err=True)
             await create.refuse_without_login(strangers, self._access)
-        reports = [(await survey(node.address, self._access)).nodes[0] for node in strangers]
+        reports = []
+        for node in (contact, *[(await survey(new.address, self._access)).nodes[0] for new in strangers]):
+            if node.failure is not None:
+                raise Unchanged(node.failure)
+            reports.append(node)
+        contact, *reports = reports
         if "min-replicas-to-write" in settings:
             reports = [replace(node, min_replicas=contact.min_replicas) for node in reports]
         if "maxmemory" in settings:
@@ -196,7 +201,7 @@ class HostChange:
         shards = [dict(zip(shard[::2], shard[1::2], strict=True)) for shard in reply]
         usual = usual_replicas([len(shard[b"nodes"]) for shard in shards if shard[b"slots"]])
         # With fewer replicas than this, the loss of a host stops writes. Lost nodes may have been removed already.
-        safe, nodes = max(node.min_replicas for node in seen.nodes) + 1, data_nodes(model)
+        safe, nodes = max((node.min_replicas for node in seen.answering), default=0) + 1, data_nodes(model)
         fits = len({node.host for node in nodes}) > safe and most_shards(nodes, safe + 1) >= len(model.owners)
         return max(usual, safe) if self._old_host is None and safe > 1 and fits else usual
 
@@ -325,7 +330,7 @@ class HostChange:
 
     def _require_plan_holds(self, planned: HostPlan, seen: Survey) -> None:
         """A plan rests on the cluster's members and settings. Roles may change, since each step is chosen anew."""
-        told = [node for node in seen.nodes if node.last_write is not None]
+        told = [node for node in seen.answering if node.last_write is not None]
         needed = self._members - self._leaving - (self._failed or set())
         if self._is_stored and told and 2 * sum(node.host_change == self._change for node in told) <= len(told):
             reason = "another change of hosts has begun, or this one was cancelled"
@@ -373,7 +378,7 @@ class HostChange:
     async def _is_free(self, emptied: Member) -> bool:
         """Whether a primary has deleted the keys that it has given away, so that it can replicate another."""
         node = find(await survey(emptied.address, self._access), emptied.id)
-        return node.line.primary is not None or not node.keys
+        return node.line.primary is not None or node.failure is not None or not node.keys
 
 
 def _lists(seen: Survey, node: str) -> bool:

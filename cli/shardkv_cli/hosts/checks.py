@@ -69,12 +69,13 @@ def require_as_safe(before: ClusterModel, after: ClusterModel, wants: Goal, node
         )
     if any(shard.host for shard in new) and not any(shard.host or shard.missing for shard in old):
         raise Unchanged("two copies of a shard would share a host: name nodes of another host")
-    if wants.replicas < (needed := max(node.min_replicas for node in nodes)):
+    answering = [node for node in nodes if node.failure is None]
+    if wants.replicas < (needed := max((node.min_replicas for node in answering), default=0)):
         raise Unchanged(
             f"shards with {wants.replicas} replica(s) refuse writes, because min-replicas-to-write is {needed}: give a "
             "higher --replicas"
         )
-    needs_most_nodes = any(node.quorum for node in nodes) and not any(node.voters_record_sets for node in nodes)
+    needs_most_nodes = any(node.quorum for node in answering) and not any(node.voters_record_sets for node in answering)
     if needs_most_nodes and (host := _vital_host(after.members)) and not _vital_host(before.members):
         raise Unchanged(
             f"{host} would have at least half of all nodes, so with durability quorum its loss would stop the cluster"
@@ -104,7 +105,9 @@ async def require_fit(
     copied: dict[str, list[Move]] = {}
     for step in steps:
         if isinstance(step, MoveSlots):
-            target = replace(nodes[step.target.id], good_replicas=len(model.replicas_of(step.target)))
+            target = nodes[step.target.id]
+            if target.failure is None:
+                target = replace(target, good_replicas=len(model.replicas_of(step.target)))
             moved += [Move(slot, owners[slot], target) for slot in step.slots]
         elif isinstance(step, Attach) and step.spare.id in empty:
             copied[step.spare.id] = [Move(slot, owners[slot], nodes[step.spare.id]) for slot in step.primary.slots]

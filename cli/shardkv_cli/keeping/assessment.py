@@ -81,6 +81,8 @@ def reasons_to_wait(seen: Survey, lost: Collection[str]) -> Iterator[Finding]:
 
 def _without(seen: Survey, ids: Collection[str]) -> Survey:
     def cleaned(node: NodeReport) -> NodeReport:
-        return replace(node, view=node.view and tuple(line for line in node.view if line.id not in ids))
+        if node.failure is not None:
+            return node
+        return replace(node, view=tuple(line for line in node.view if line.id not in ids))
 
     return Survey(seen.asked, tuple(cleaned(node) for node in seen.nodes if node.line.id not in ids))

@@ -44,7 +44,7 @@ def show_cluster(place: Address, access: Access, folder: Path, *, was_running: b
         return
     show(nodes_table(seen.nodes, title="The cluster is already running" if was_running else "The cluster is ready"))
     if ports := sorted(
-        node.endpoint_port for node in seen.nodes if node.endpoint_port and node.address.host == place.host
+        node.endpoint_port for node in seen.answering if node.endpoint_port and node.address.host == place.host
     ):
         show(f"Applications connect to redis://{Address(place.host, ports[0])}, or to any other endpoint port.")
     show(how_to_reach(place), f"Stop it with: {stopping_command(folder)}")

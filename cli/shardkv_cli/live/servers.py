@@ -18,7 +18,7 @@ from ..client import Client, Reply, connect
 from ..cluster.change_options import primaries_of
 from ..exits import Failure, Unchanged
 from ..survey.owners import members_of, survey_owners
-from ..survey.reports import NodeReport, Survey, slots_of
+from ..survey.reports import AnsweringNode, Survey, slots_of
 from ..survey.view import key_counts, parse_info, parse_nodes
 from .changes import Name, Step
 
@@ -212,7 +212,7 @@ class Servers:
         for place in self.members:
             with suppress(Failure), trio.move_on_after(VIEW_SECONDS):
                 view = await members_of(place, self.access)
-                if owners := tuple(NodeReport(line, line.address, view) for line in view if line.slots):
+                if owners := tuple(AnsweringNode(line, line.address, view) for line in view if line.slots):
                     self.learn(Survey(place, owners))
                     return
 

@@ -32,7 +32,7 @@ class Move:
 
 def _moves_the_front(node: NodeReport, slot: int) -> bool:
     """Whether moving a slot away would disconnect the clients of the endpoint ports."""
-    return slot == FRONT_SLOT and bool(node.endpoint_port)
+    return slot == FRONT_SLOT and node.failure is None and bool(node.endpoint_port)
 
 
 def reshard(sources: Sequence[NodeReport], target: NodeReport, count: int) -> tuple[Move, ...]:

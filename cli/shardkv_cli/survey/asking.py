@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from shardkv.cluster.failover.position import Position
+from shardkv.cluster.phases import Phase
 from shardkv.errors import ReplyError
 from shardkv.moved import keep_old_names
 
@@ -15,11 +16,12 @@ from ..address import Address
 from ..client import Client, ExpiredCertificate, NoAnswer, NoHandshake, Refused, TlsFailure, Unreachable, connect, each
 from ..exits import Failure
 from ..server_texts import disk_fault_of, reason_in
-from .reports import NodeReport, SignOfLife, Survey, in_order
+from .reports import AnsweringNode, NodeReport, SignOfLife, SilentNode, Survey, in_order
 from .view import NodeLine, keys_in, parse_info, parse_nodes
 
 _EXPIRY = re.compile(r"^tls_(\w+)_cert_expires_in_seconds:(-?[1-9]\d*)", re.MULTILINE)  # Valkey has 0 for none
 _FOLLOWER = re.compile(r"^slave\d+:ip=([^,]+),port=([1-9]\d*),state=online", re.MULTILINE)
+_PHASES = {phase.value: phase for phase in Phase}
 _FORMER = re.compile(r"(\w+)=([^,]+):(\d+)")
 
 
@@ -72,10 +74,10 @@ async def survey(address: Address, access: Access) -> Survey:
         # MEET.
         place = Address(ip, address.port) if line.myself else line.address
         if "handshake" in line.flags:
-            return NodeReport(line, place, failure="has not joined: " + ",".join(line.flags))
+            return SilentNode(line, place, failure="has not joined: " + ",".join(line.flags))
         if "noaddr" in line.flags:
             if line.id not in former:
-                return NodeReport(
+                return SilentNode(
                     line, place, failure=f"(node {line.id[:8]}) has no address: another node has taken it"
                 )
             place = former[line.id]
@@ -92,7 +94,7 @@ async def survey(address: Address, access: Access) -> Survey:
                     former[node] = Address(host, int(port))
                 reason = reason_in(facts)
                 good = int(facts["min_slaves_good_slaves"]) if "min_slaves_good_slaves" in facts else None
-                return NodeReport(
+                return AnsweringNode(
                     line,
                     place,
                     view,
@@ -115,7 +117,7 @@ async def survey(address: Address, access: Access) -> Survey:
                     quorum=facts.get("durability") == "quorum",
                     outside_set=facts.get("durability_in_sync") == "0",
                     standby=facts.get("durability_standby") == "1",
-                    phase=facts.get("shardkv_phase", ""),
+                    phase=_PHASES.get(facts.get("shardkv_phase", "")),
                     not_ready=reason,
                     not_ready_code=reason.code,
                     not_ready_nodes=reason.nodes,
@@ -142,25 +144,24 @@ async def survey(address: Address, access: Access) -> Survey:
                     replaced_data=_listed(facts, "shardkv_replaced_data"),
                 )
         except _StuckOnDisk as stuck:
-            report = NodeReport(
-                line, place, failure=stuck.message, refuses_tool=True, sign_of_life=SignOfLife.ERROR_REPLY
+            return SilentNode(
+                line, place, stuck.message, SignOfLife.ERROR_REPLY, refuses_tool=True, not_ready=stuck.reason
             )
-            return replace(report, not_ready=stuck.reason, not_ready_code=stuck.reason.code)
         except Failure as failure:
             sign = _sign_of_life(failure)
-            return NodeReport(
+            return SilentNode(
                 line, place, failure=failure.message, refuses_tool=isinstance(failure, Refused), sign_of_life=sign
             )
 
     async def ask_all(asked: Sequence[NodeLine]) -> dict[str, NodeReport]:
-        return {report.line.id: report for report in await each(asked, ask) if isinstance(report, NodeReport)}
+        return {report.line.id: report for report in await each(asked, ask) if not isinstance(report, Failure)}
 
     first = await ask_all(lines)
     without_address = [line for line in lines if "noaddr" in line.flags and line.id in former]
     reports = (first | await ask_all([*without_address, *_disagreeing(first)])).values()
     # Drop flags that depend on which node was queried, to keep the output stable.
     bare = [replace(r, line=replace(r.line, flags=tuple(f for f in r.line.flags if f != "myself"))) for r in reports]
-    bare = [replace(node, former_address=former.get(node.line.id)) if node.failure else node for node in bare]
+    bare = [node if node.failure is None else replace(node, former_address=former.get(node.line.id)) for node in bare]
     return Survey(address, tuple(replace(node, votes=node.line.id in voters) for node in in_order(bare)))
 
 
@@ -168,16 +169,17 @@ def _displaced(line: NodeLine, place: Address, other: NodeLine, members: Sequenc
     """The report on a node at whose address another one has answered. ``other`` is that node's line about itself."""
     if other.host and other.address != place and any(member.id == other.id for member in members):
         failure = f"leads to the node {other.address}, and not to node {line.id[:8]}"
-        return NodeReport(line, place, failure=failure, sign_of_life=SignOfLife.WRONG_ADDRESS)
-    return NodeReport(line, place, failure=f"is no longer node {line.id[:8]}: it has a new id", is_address_taken=True)
+        return SilentNode(line, place, failure=failure, sign_of_life=SignOfLife.WRONG_ADDRESS)
+    return SilentNode(line, place, failure=f"is no longer node {line.id[:8]}: it has a new id", is_address_taken=True)
 
 
 def _disagreeing(reports: Mapping[str, NodeReport]) -> list[NodeLine]:
     """The replicas that count themselves as in sync although their primaries do not, and those primaries. They are
     asked once more, because the in-sync set may have changed between their answers."""
     ids: set[str] = set()
-    for node in reports.values():
-        primary = reports.get(node.line.primary or "")
+    answering = {name: node for name, node in reports.items() if node.failure is None}
+    for node in answering.values():
+        primary = answering.get(node.line.primary or "")
         if primary and primary.in_sync and node.quorum and not node.outside_set and not node.is_in_sync_with(primary):
             ids |= {node.line.id, primary.line.id}
     return [node.line for node in reports.values() if node.line.id in ids]

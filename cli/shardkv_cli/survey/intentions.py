@@ -43,7 +43,7 @@ class Change:
 
 def unfinished_change(seen: Survey) -> Change | None:
     """The change of hosts that is running or was interrupted."""
-    words = next((node.host_change for node in seen.nodes if node.host_change), "").split()
+    words = next((node.host_change for node in seen.answering if node.host_change), "").split()
     with suppress(ValueError):
         new = [parse_address(word[1:]) for word in words if word.startswith("+")]
         old_host = next((word.lstrip("-") for word in words if word.startswith("-")), None)

@@ -10,7 +10,7 @@ from ..client import connect, each
 from ..exits import Failure, Unchanged
 from ..slots import SLOTS, show_ranges, to_ranges
 from .asking import read_view
-from .reports import NodeReport, Survey, in_order, slots_of
+from .reports import AnsweringNode, Survey, in_order, slots_of
 from .view import NodeLine
 
 
@@ -27,9 +27,9 @@ async def survey_owners(address: Address, access: Access) -> Survey:
     """The primaries with slots, each with its own line and view. Raises Failure unless every slot has one owner that
     answers, and no slot is open."""
 
-    async def ask(line: NodeLine) -> NodeReport:
+    async def ask(line: NodeLine) -> AnsweringNode:
         view = await members_of(line.address, access)
-        return NodeReport(next((own for own in view if own.myself), line), line.address, view)
+        return AnsweringNode(next((own for own in view if own.myself), line), line.address, view)
 
     lines = [line for line in await members_of(address, access) if line.slots]
     owners, problems = [], []

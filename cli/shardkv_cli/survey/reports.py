@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Iterable
+from dataclasses import dataclass, field
 from enum import Enum, auto
+from typing import ClassVar, Literal, TypeAlias
 
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.phases import Phase, ReasonCode
@@ -23,23 +25,82 @@ class SignOfLife(Enum):
     WRONG_ADDRESS = auto()  #: its address leads to a member that has another one, so the node itself was not tried
 
 
-@dataclass(frozen=True, slots=True)
-class NodeReport:
-    """One node: its line in the view of the node that was asked first, and its own report.
+@dataclass(frozen=True)
+class _ListedNode:
+    """What is known about a node without asking it."""
 
-    ``view`` is None when it is unreachable, and ``failure`` is then the reason. ``keys`` counts keys, replicas' too.
-    ``memory`` in bytes, ``operations`` per second, ``offset`` of replication; ``linked``: a replica's link is up;
-    ``copying``: a full sync is running. ``durability`` is a primary's state under quorum durability, and ``in_sync``
-    has the ids of the replicas that it waits for. ``outside_set``: a replica has not joined the in-sync set.
-    ``standby``: only because another replica is faster.
+    line: NodeLine  #: in the view of the node that was asked first
+    address: Address
+    votes: bool = field(default=False, kw_only=True)  #: it is on the cluster's voter list
+
+    @property
+    def host(self) -> str:
+        """Its failure domain: the address that its peers know, even if it was asked at another."""
+        return self.line.host or self.address.host
+
+
+@dataclass(frozen=True)
+class SilentNode(_ListedNode):
+    """A node that could not be asked. It has no fields for its data or its options, because those are unknown."""
+
+    # It has told no view and no phase, and nothing shows it to be in one of the states below.
+    view: ClassVar[None] = None
+    own: ClassVar[None] = None
+    phase: ClassVar[None] = None
+    is_live: ClassVar[Literal[False]] = False
+    is_witness: ClassVar[Literal[False]] = False
+    is_stopping: ClassVar[Literal[False]] = False
+    is_unconfirmed: ClassVar[Literal[False]] = False
+    lacks_replicas: ClassVar[Literal[False]] = False
+
+    failure: str  #: why it could not be asked
+    sign_of_life: SignOfLife | None = None
+    refuses_tool: bool = False  #: its ``failure`` is an error reply
+    not_ready: str = ""  #: why it holds its replies until it can write its files
+    is_address_taken: bool = False  #: another node answers at its address now
+    former_address: Address | None = None  #: where it was, if another node has answered there
+
+    @property
+    def host(self) -> str:
+        """See ``_ListedNode``."""
+        return self.line.host or (self.former_address or self.address).host
+
+    @property
+    def zone(self) -> str:
+        """Its zone is unknown, so it counts as a node without one."""
+        return ""
+
+    @property
+    def has_disk_fault(self) -> bool:
+        """Whether it has answered PING with MISCONF."""
+        return bool(self.not_ready)
+
+    @property
+    def write_refusal(self) -> str:
+        """Why it is known to refuse writes, or an empty string."""
+        return self.not_ready
+
+    @property
+    def state(self) -> str:
+        """A short description of its state."""
+        return "failed" if "fail" in self.line.flags else "unreachable"
+
+
+@dataclass(frozen=True)
+class AnsweringNode(_ListedNode):
+    """A node that has answered, with its own report.
+
+    ``keys`` counts keys, replicas' too. ``memory`` in bytes, ``operations`` per second, ``offset`` of replication;
+    ``linked``: a replica's link is up; ``copying``: a full sync is running. ``durability`` is a primary's state under
+    quorum durability, and ``in_sync`` has the ids of the replicas that it waits for. ``outside_set``: a replica has not
+    joined the in-sync set. ``standby``: only because another replica is faster.
     """
 
-    line: NodeLine
-    address: Address
-    view: tuple[NodeLine, ...] | None = None
+    failure: ClassVar[None] = None  #: ``node.failure is None`` tells the type checker that a node has answered
+
+    view: tuple[NodeLine, ...] = ()
     cluster_state: str | None = None
     keys: int | None = None
-    failure: str | None = None
     memory: int | None = None
     operations: int | None = None
     offset: int | None = None
@@ -52,11 +113,10 @@ class NodeReport:
     awaited_slot: int = -1  #: whose owner its oldest such transaction waits for
     modules: frozenset[str] = frozenset()
     version: str | None = None  #: shardkv's, or else the server's name and version
-    votes: bool = False  #: it is on the cluster's voter list
     endpoint_port: int = 0
     quorum: bool = False  #: it has ``durability quorum``
     outside_set: bool = False
-    phase: str = ""
+    phase: Phase | None = None  #: Redis and the oldest versions of shardkv do not say
     not_ready: str = ""  #: why it does not answer as its role requires; versions before 0.5.0 (9e05262b) do not say
     standby: bool = False
     zone: str = ""  #: its ``availability-zone``
@@ -66,14 +126,12 @@ class NodeReport:
     good_replicas: int | None = None  #: those that count for ``min_replicas``
     is_full: bool = False  #: it is above its ``maxmemory``, and has no key that it may evict
     doubts: tuple[tuple[str, str], ...] = ()  #: ranges of slots that it has offered, each with its silent target's id
-    refuses_tool: bool = False  #: its ``failure`` is an error reply
     save_failed: bool = False  #: its last snapshot has failed
     followers: tuple[Address, ...] = ()  #: whatever replicates from it, whether or not that is a member
     # Versions before 0.9.0 report none of the following.
     last_write: Position | None = None
     wanted_replicas: int = 0  #: its ``cluster-replicas``
     host_change: str = ""  #: its ``cluster-host-change``
-    former_address: Address | None = None  #: where it was, if another node has answered there
     voters_record_sets: bool = False  #: quorum durability needs only most voters, and not most nodes
     # Versions before 0.10.0 report none of the following.
     given_up: frozenset[str] = frozenset()  #: the ids that it keeps out of the cluster
@@ -84,8 +142,6 @@ class NodeReport:
     replaced_data: tuple[str, ...] = ()  #: the folders in its ``dir`` with its files from before a sync or a reset
     no_copy_because: str = ""  #: why it is a replica without a whole copy of its shard; since 0.11.0
     # For all versions:
-    sign_of_life: SignOfLife | None = None  #: if it has a ``failure``
-    is_address_taken: bool = False  #: another node answers at its address now
     not_ready_code: ReasonCode = ReasonCode.NONE
     not_ready_nodes: tuple[str, ...] = ()  #: the ids that its reason is about
     ip: str = ""  #: the IP address at which it has answered, also if ``address`` has a host name
@@ -103,7 +159,7 @@ class NodeReport:
     @property
     def is_unconfirmed(self) -> bool:
         """Whether it is a primary that another node may have replaced. Waiting for replicas does not count."""
-        is_waiting = self.phase in ("comparing", "awaiting-lease", "awaiting-leadership", "given-up")
+        is_waiting = self.phase in (Phase.COMPARING, Phase.AWAITING_LEASE, Phase.AWAITING_LEADERSHIP, Phase.GIVEN_UP)
         return is_waiting and self.not_ready_code is not ReasonCode.TOO_FEW_REPLICAS
 
     @property
@@ -123,7 +179,7 @@ class NodeReport:
     @property
     def is_stopping(self) -> bool:
         """Whether it is shutting down in good order. Its peers show it as failed meanwhile."""
-        return self.phase == Phase.STOPPING.value
+        return self.phase is Phase.STOPPING
 
     @property
     def has_copy(self) -> bool:
@@ -133,39 +189,35 @@ class NodeReport:
     @property
     def is_live(self) -> bool:
         """Whether the node answers, and its peers do not count it as failed."""
-        return self.failure is None and "fail" not in self.line.flags
+        return "fail" not in self.line.flags
 
-    def is_in_sync_with(self, primary: NodeReport) -> bool:
+    def is_in_sync_with(self, primary: AnsweringNode) -> bool:
         """Whether this replica is in its primary's in-sync set. A primary waits for it a moment before it joins."""
         return self.line.id in primary.in_sync and not self.outside_set
 
     @property
-    def host(self) -> str:
-        """Its failure domain: the address that its peers know, even if it was asked at another."""
-        return self.line.host or (self.former_address or self.address).host
-
-    @property
     def own(self) -> NodeLine | None:
         """Its line about itself: the only place where open slots can be read."""
-        return next((line for line in self.view or () if line.myself), None)
+        return next((line for line in self.view if line.myself), None)
 
     @property
     def is_witness(self) -> bool:
         """Whether it only votes."""
-        return self.votes and self.line.is_primary and not self.line.slots and self.failure is None
+        return self.votes and self.line.is_primary and not self.line.slots
 
     @property
     def state(self) -> str:
         """A short description of its state."""
         if "fail" in self.line.flags:
             return "failed"
-        if self.failure is not None:
-            return "unreachable"
         if "fail?" in self.line.flags:
             return "suspected"
         if self.cluster_state != "ok":
             return f"cluster {self.cluster_state}"
         return "not ready" if self.not_ready and self.line.slots else "ok"
+
+
+NodeReport: TypeAlias = AnsweringNode | SilentNode
 
 
 @dataclass(frozen=True, slots=True)
@@ -178,18 +230,33 @@ class Survey:
     @property
     def wanted_replicas(self) -> int:
         """The number of replicas that the cluster has stored for its shards, or 0 if it has none."""
-        return max((node.wanted_replicas for node in self.nodes), default=0)
+        return max((node.wanted_replicas for node in self.answering), default=0)
+
+    @property
+    def answering(self) -> list[AnsweringNode]:
+        """The nodes that have answered."""
+        return [node for node in self.nodes if node.failure is None]
+
+    @property
+    def silent(self) -> list[SilentNode]:
+        """The nodes that could not be asked."""
+        return [node for node in self.nodes if node.failure is not None]
 
     def primary_of(self, replica: NodeReport) -> NodeReport | None:
         return next((node for node in self.nodes if node.line.id == replica.line.primary), None)
 
-    def live_shards(self) -> list[list[NodeReport]]:
+    def live_shards(self) -> list[list[AnsweringNode]]:
         """Each live primary that has slots, followed by its live replicas."""
-        shards = {node.line.id: [node] for node in self.nodes if node.line.slots and node.is_live}
-        for node in self.nodes:
+        shards = {node.line.id: [node] for node in self.answering if node.line.slots and node.is_live}
+        for node in self.answering:
             if node.line.primary in shards and node.is_live:
                 shards[node.line.primary].append(node)
         return list(shards.values())
+
+
+def address_of(node: NodeReport) -> Address:
+    """A node's address, or its last one if another node has taken that."""
+    return node.address if node.failure is None else node.former_address or node.address
 
 
 def voters_of(seen: Survey) -> list[NodeReport]:
@@ -197,7 +264,7 @@ def voters_of(seen: Survey) -> list[NodeReport]:
     return [node for node in seen.nodes if node.votes] or [node for node in seen.nodes if node.line.slots]
 
 
-def in_order(nodes: list[NodeReport]) -> list[NodeReport]:
+def in_order(nodes: Iterable[NodeReport]) -> list[NodeReport]:
     """Primaries by first slot (those without any last), each followed by its replicas; orphaned replicas at the end."""
     by_place = sorted(nodes, key=lambda node: (node.line.slots[:1] or ((1 << 20, 0),), node.address))
     heads = [node for node in by_place if node.line.primary is None]

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from ..fitting import Column, FittingTable
 from ..render import show_bytes
 from ..slots import SLOTS, count_slots, show_ranges
-from .reports import NodeReport
+from .reports import AnsweringNode, NodeReport
 
 BAR_CELLS = 24
 
@@ -28,33 +28,28 @@ RANGES_SHOWN = 4
 
 def nodes_table(nodes: Sequence[NodeReport], title: str | None = None) -> FittingTable:
     """One row per node, replicas below their primary."""
-    offsets = {node.line.id: node.offset for node in nodes}
+    answering = {node.line.id: node for node in nodes if node.failure is None}
+    offsets = {name: node.offset for name, node in answering.items()}
     heads = {node.line.id: node for node in nodes if node.line.is_primary}
     durability = [durability_of(node, heads.get(node.line.primary or "")) for node in nodes]
     lines = [node.line for node in nodes]
-    has_endpoints = any(node.endpoint_port for node in nodes)
-    versions = [node.version or "" for node in nodes]
+
+    def told(value_of: Callable[[AnsweringNode], Any], shown: Callable[[Any], str] = str) -> list[str]:
+        values = [value_of(node) if node.failure is None else None for node in nodes]
+        return ["" if value is None else shown(value) for value in values]
+
+    endpoints, versions = told(lambda node: node.endpoint_port or None), told(lambda node: node.version)
     return FittingTable(
         [
             Column("node", [f"{'' if node.line.is_primary else '  '}{node.address}" for node in nodes]),
             Column("id", [line.id[:8] for line in lines], rank=6),
             Column("role", list(map(role_of, nodes)), rank=1),
-            *([Column("endpoint", [str(node.endpoint_port or "") for node in nodes], rank=1)] if has_endpoints else []),
+            *([Column("endpoint", endpoints, rank=1)] if any(endpoints) else []),
             Column("slots", [shown_slots(line.slots) if line.is_primary else "" for line in lines], breaks=True),
             Column("", [slot_bar(line.slots) if line.is_primary else "" for line in lines], rank=7),
-            Column("keys", ["" if node.keys is None else str(node.keys) for node in nodes], right=True),
-            Column(
-                "memory",
-                ["" if node.memory is None else show_bytes(node.memory) for node in nodes],
-                rank=4,
-                right=True,
-            ),
-            Column(
-                "ops/s",
-                ["" if node.operations is None else str(node.operations) for node in nodes],
-                rank=5,
-                right=True,
-            ),
+            Column("keys", told(lambda node: node.keys), right=True),
+            Column("memory", told(lambda node: node.memory, show_bytes), rank=4, right=True),
+            Column("ops/s", told(lambda node: node.operations), rank=5, right=True),
             Column("lag", [lag_of(node, offsets.get(node.line.primary or "")) for node in nodes], rank=2, right=True),
             *([Column("durability", durability)] if any(durability) else []),
             # During an upgrade the versions are the last to be dropped from a narrow table.
@@ -85,7 +80,7 @@ def shown_slots(ranges: Sequence[tuple[int, int]]) -> str:
 
 def lag_of(node: NodeReport, offset: int | None) -> str:
     """How far a replica is behind its primary; both were asked at about the same moment."""
-    if node.line.is_primary or node.offset is None:
+    if node.line.is_primary or node.failure is not None or node.offset is None:
         return ""
     if not node.linked:
         return "copying" if node.copying else "link down"
@@ -95,9 +90,11 @@ def lag_of(node: NodeReport, offset: int | None) -> str:
 def durability_of(node: NodeReport, primary: NodeReport | None) -> str:
     """With quorum durability: whether a primary has a majority, or a replica is in sync."""
     if primary is None:
-        return node.durability or ""
-    if primary.durability is None:
+        return (node.failure is None and node.durability) or ""
+    if primary.failure is not None or primary.durability is None:
         return ""
+    if node.failure is not None:
+        return "in sync" if node.line.id in primary.in_sync else "not in sync"
     if node.standby:
         return "standby (slower)"
     return "in sync" if node.is_in_sync_with(primary) else "not in sync"
@@ -106,6 +103,7 @@ def durability_of(node: NodeReport, primary: NodeReport | None) -> str:
 def node_document(node: NodeReport) -> dict[str, Any]:
     """One node as a JSON document."""
     line = node.line
+    told = node if node.failure is None else AnsweringNode(line, node.address)  # The fields are always present.
     return {
         "address": str(node.address),
         "id": line.id,
@@ -115,20 +113,20 @@ def node_document(node: NodeReport) -> dict[str, Any]:
         "slot_count": line.slot_count,
         "epoch": line.epoch,
         "flags": list(line.flags),
-        "keys": node.keys,
-        "memory": node.memory,
-        "ops_per_second": node.operations,
-        "offset": node.offset,
-        "link_up": node.linked,
-        "version": node.version,
-        "data_plane": node.data_plane,
-        "durability": node.durability,
-        "in_sync": list(node.in_sync),
-        "standby": node.standby,
+        "keys": told.keys,
+        "memory": told.memory,
+        "ops_per_second": told.operations,
+        "offset": told.offset,
+        "link_up": told.linked,
+        "version": told.version,
+        "data_plane": told.data_plane,
+        "durability": told.durability,
+        "in_sync": list(told.in_sync),
+        "standby": told.standby,
         "voter": node.votes,
         "zone": node.zone,
-        "certificates_expire_in_seconds": dict(node.certificates),
-        "endpoint_port": node.endpoint_port,
+        "certificates_expire_in_seconds": dict(told.certificates),
+        "endpoint_port": told.endpoint_port,
         "state": node.state,
         "error": node.failure,
     }

@@ -67,7 +67,7 @@ def without_reset_nodes(seen: Survey) -> Survey:
 
 def has_shown_life(node: NodeReport) -> bool:
     """Whether this tool itself has a reason to think that a node runs, although it could not ask it."""
-    return node.sign_of_life is not None
+    return node.failure is not None and node.sign_of_life is not None
 
 
 def has_failed(seen: Survey, node: NodeReport) -> bool:
@@ -92,7 +92,7 @@ def _who_may_hear(seen: Survey, node: NodeReport) -> str:
 
 def how_to_reach(node: NodeReport) -> str:
     """The next step for a node that may run."""
-    return f"{_STEPS[node.sign_of_life]} Then check again."
+    return f"{_STEPS[None if node.failure is None else node.sign_of_life]} Then check again."
 
 
 def why_not_lost(seen: Survey, node: NodeReport) -> str:
