@@ -35,7 +35,7 @@ from .bus.messages import (
     PublishShard,
 )
 from .effects import Connect, Disconnect, Effect, Follow, Level, Log, Send
-from .events import Progress
+from .events import Progress, is_outbound
 from .failover.position import Position
 from .failover.state import Comparison, Election, ManualFailover, Resignation, Votes, Watch
 from .leases.promises import Promises
@@ -325,7 +325,7 @@ class Core:
 
     def lose(self, link: int) -> None:
         """Record that a link has closed."""
-        if link < 0:
+        if not is_outbound(link):
             speaker = self.peers.get(self.bus.inbound.pop(link, ""))
             if speaker is not None and speaker.links.inbound == link:
                 speaker.links.inbound = None

@@ -21,6 +21,11 @@ LinkId: TypeAlias = int
 with -1, -2, ... Numbers are never reused."""
 
 
+def is_outbound(link: LinkId) -> bool:
+    """Whether this node has opened the link. Otherwise a peer has."""
+    return link > 0
+
+
 class Credential(Enum):
     """Whether the other end of a link has proven a password in the handshake."""
 

@@ -49,7 +49,7 @@ from .bus.validation import valid_address, valid_header
 from .busy import learn_chain
 from .clients.publishing import confirm_receipt, receive_publish, receive_publish_part, send_waiting
 from .clients.replica_reads import receive_offset_reply, receive_offset_request
-from .events import Received
+from .events import Received, is_outbound
 from .failover.election import receive_open_vote, receive_vote, receive_vote_request
 from .failover.manual_failover import receive_mfstart, receive_paused, receive_step_aside
 from .failover.primary_watch import primary_answered, receive_alert
@@ -90,7 +90,7 @@ def handle_message(core: Core, event: Received) -> None:
     """Process one message."""
     link, message = event.link, event.message
     header = message.header
-    if link > 0 and link not in core.bus.links and not found(core, event):
+    if is_outbound(link) and link not in core.bus.links and not found(core, event):
         return  # the link was closed meanwhile, or leads to a node that is not missing
     peer = core.peers.get(header.sender)
     known = peer is not None or header.sender == core.view.myself
@@ -204,7 +204,7 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
             receive_resignation(core, peer)
     elif header.mflags & RESIGNING and header.primary is not None:
         receive_leave(core, peer)
-    if link < 0 and peer.links.inbound != link:
+    if not is_outbound(link) and peer.links.inbound != link:
         core.add_inbound(peer, link)
     _learn_epoch_and_voters(core, header)
     if header.primary is not None:
@@ -245,13 +245,13 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
         leader, vote = later_leader(core, header), open_vote(core, header.shard_id)
         verdict = distrusts(core, header), None if leader is None else (header.shard_id, leader), vote
         core.send(link, Pong(core.header, news, forgotten(core), known, core.now, *verdict))
-    if link > 0 and not _identify(core, event, header):
+    if is_outbound(link) and not _identify(core, event, header):
         return
     peer = core.peers.get(header.sender)
     if peer is None:
         return
     if isinstance(message, Ping):
-        if link < 0:
+        if not is_outbound(link):
             update_address(core, peer, event, header)
         if (
             peer.links.is_up
@@ -259,18 +259,18 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
             and core.now >= peer.pings.last_sent + SLOW_ANSWER
         ):
             ping(core, peer)
-    elif isinstance(message, Pong) and link > 0:
+    elif isinstance(message, Pong) and is_outbound(link):
         _answered(core, peer, message)
         if core.relies_on_voters:
             update_from_pong(core, peer, header)
-    if header is not peer.arrivals.known_header or core.view.token is not peer.arrivals.known_in:
+    if header is not peer.arrivals.known_header or core.view.identity is not peer.arrivals.known_in:
         _learn(core, peer, header, link)
     absorb(core, core.view.nodes[peer.id], message.gossip)
     if isinstance(message, Pong):
         receive_open_vote(core, message.open_vote)
-        if link > 0:
+        if is_outbound(link):
             receive_correction(core, core.view.nodes[peer.id], message)
-        if link > 0 and core.doubts.by_offer:
+        if is_outbound(link) and core.doubts.by_offer:
             read_outcome_from_pong(core, peer, header)
     compare_given_up(core, header, link)
     if message.forgotten:
@@ -296,7 +296,7 @@ def _answered(core: Core, peer: Peer, pong: Pong) -> None:
 
 def _learn(core: Core, peer: Peer, header: Header, link: int) -> None:
     """Apply a header's role, names and slots, and cache it once it changes nothing."""
-    if core.view.token is peer.arrivals.known_in and says_the_same(header, peer.arrivals.known_header):
+    if core.view.identity is peer.arrivals.known_in and says_the_same(header, peer.arrivals.known_header):
         peer.arrivals.known_header = peer.arrivals.applied_header = header
         return
     if _is_older(header, peer.arrivals.applied_header) or _precedes_election(core, header):
@@ -317,7 +317,7 @@ def _learn(core: Core, peer: Peer, header: Header, link: int) -> None:
     # A primary leaves some of this for when it is confirmed.
     is_done = are_resolved and core.view is view and (view.me.is_replica or is_confirmed(core))
     if is_done and core.view.nodes[peer.id].primary == header.primary:
-        peer.arrivals.known_header, peer.arrivals.known_in = header, view.token
+        peer.arrivals.known_header, peer.arrivals.known_in = header, view.identity
 
 
 def _learn_leader(core: Core, peer: Peer, header: Header, link: int) -> None:
@@ -326,7 +326,7 @@ def _learn_leader(core: Core, peer: Peer, header: Header, link: int) -> None:
     leader = core.view.leader_of(header.shard_id)
     if leader is not None and leader.id == peer.id and (before is None or before.id != peer.id):
         trust_elected(core, peer)
-    if link < 0 and has_left(core, core.view.nodes[peer.id]) and peer.links.is_up:
+    if not is_outbound(link) and has_left(core, core.view.nodes[peer.id]) and peer.links.is_up:
         ping(core, peer)  # Its answer says whether the shard has a later leader.
 
 

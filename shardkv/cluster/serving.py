@@ -21,7 +21,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from .clients.front import serving
+from .clients.front import front_of
 from .failover.comparison import compare
 from .failover.election import campaign, stand_again
 from .failover.manual_failover import tend_manual
@@ -107,7 +107,7 @@ def _cut_from_primary(core: Core) -> Reason:
     """Return why this node cannot serve its clients, if it cannot reach its primary or the front although other nodes
     can."""
     view = core.view
-    for node in (view.my_shard_primary, serving(view) if core.settings.endpoint_port else None):
+    for node in (view.my_shard_primary, front_of(view) if core.settings.endpoint_port else None):
         if node is not None and is_lost_alone(core, node):
             text = f"it cannot reach the primary {node.address}, although other nodes can"
             return Reason(text, ReasonCode.CUT_OFF, (node.id,))

@@ -207,7 +207,8 @@ class Engine:
         """A request has raised an unexpected exception. What it has changed so far goes to the AOF and the replicas."""
         ctx = self.context
         if ctx.client is session and ctx.session is session:
-            ctx.effects, ctx.dirty = [], 0
+            ctx.propagate_nothing()
+            ctx.dirty = 0
             propagate_outcome(ctx)
             self.replication.propagation.send_effects(ctx, ctx.words)
             self.observers.waiting.serve()

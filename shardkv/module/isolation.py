@@ -135,7 +135,7 @@ def _settle(ctx: Context, opened: dict[bytes, bool], *, failed: bool) -> None:
 def _propagate_values(ctx: Context, keys: Iterable[bytes]) -> None:
     """Propagate the current values of these keys instead of the request."""
     ctx.opened = None
-    ctx.effects = ctx.effects or []
+    ctx.propagate_only_effects()
     for key in dict.fromkeys(keys):
         payload = _payload(ctx, key)
         if payload is None:

@@ -60,19 +60,46 @@ class Call:
         """Whether the reply is sent in RESP3: to the client, or to the script that makes the call."""
         return self.session.resp3 if self.script_resp3 is None else self.script_resp3
 
+    def begin_request(self, session: Session) -> None:
+        """Start with no changes. If the command makes one, its request is propagated."""
+        self.session = session
+        self.db = session.db
+        self.dirty = self.inside = 0
+        self.effects = None
+
+    def begin_nested(self) -> Effects | None:
+        """Start a command inside a request, with no changes. Returns the effects of the command before."""
+        outer = self.effects
+        self.dirty, self.effects = 0, None
+        return outer
+
+    def end_nested(self, outer_dirty: int, outer_effects: Effects | None) -> None:
+        """Return to the outer command. If the inner one has changed something, only that one is propagated."""
+        self.effects = (outer_effects or []) if self.dirty else outer_effects
+        self.dirty += outer_dirty
+
+    def propagate_only_effects(self) -> Effects:
+        """Do not propagate the request itself. Returns the list of what is propagated instead."""
+        if self.effects is None:
+            self.effects = []
+        return self.effects
+
+    def propagate_nothing(self) -> None:
+        """Propagate neither the request nor its effects so far."""
+        self.effects = []
+
+    def restore(self, saved: SavedCall) -> None:
+        """Return to an interrupted command."""
+        self.session, self.db, self.command, self.words, self.dirty, self.effects, self.inside = saved
+
 
 def save_call(call: Call) -> SavedCall:
-    """The state that ``restore_call`` needs after other commands have run."""
+    """The state that ``Call.restore`` needs after other commands have run."""
     return call.session, call.db, call.command, call.words, call.dirty, call.effects, call.inside
 
 
 def switch_call(call: Call, session: Session, db: Database, command: Command, words: list[bytes]) -> SavedCall:
     """Interrupt the running command with one that may not block. Returns the state to restore."""
     saved = save_call(call)
-    restore_call(call, (session, db, command, words, 0, None, 1))
+    call.restore((session, db, command, words, 0, None, 1))
     return saved
-
-
-def restore_call(call: Call, saved: SavedCall) -> None:
-    """Return to the interrupted command."""
-    call.session, call.db, call.command, call.words, call.dirty, call.effects, call.inside = saved

@@ -361,9 +361,7 @@ class Context(Call):
         command changes something."""
         if self.opened is not None and {type(word) for word in words} != {bytes}:
             raise TypeError("replicate takes the words of a request as bytes")
-        if self.effects is None:
-            self.effects = []
-        self.effects.append(((db or self.db).index, list(words)))
+        self.propagate_only_effects().append(((db or self.db).index, list(words)))
 
     look, find = lookup_read, lookup_write  # their earlier names, which modules may use
 

@@ -15,7 +15,7 @@ from ..errors import ReplyError
 from ..keyspace.database import Database
 from ..scripting.failure import ScriptError
 from .batch_time import BatchTime
-from .call import Call, restore_call, switch_call
+from .call import Call, switch_call
 from .command_lookup import Names
 from .observers.blocking import BlockedClients
 from .observers.monitors import Monitors
@@ -70,11 +70,7 @@ class Commands:
     def call(self, session: Session, command: Command, words: list[bytes]) -> Any:
         """Run a command, propagate its effects and serve the clients that it has unblocked. Returns its reply."""
         ctx = self._call
-        ctx.session = session
-        ctx.db = session.db
-        ctx.dirty = 0
-        ctx.effects = None
-        ctx.inside = 0
+        ctx.begin_request(session)
         self._call.client = session
         session.last_command = command.name
         reply = self._import(ctx, command, words) if session.imports else self._invoke(ctx, command, words)
@@ -155,19 +151,15 @@ class Commands:
     def call_inside(self, command: Command, words: list[bytes], run: Body | None = None) -> Any:
         """``run_inside`` for a command that has been looked up and checked. ``run`` replaces its function."""
         ctx = self._call
-        kept = (ctx.command, ctx.words, ctx.effects, ctx.dirty)
-        ctx.effects = None
-        ctx.dirty = 0
+        outer_command, outer_words, outer_dirty = ctx.command, ctx.words, ctx.dirty
+        outer_effects = ctx.begin_nested()
         ctx.inside += 1
         reply = self._invoke(ctx, command, words, run)
         ctx.inside -= 1
-        dirty = ctx.dirty
-        if dirty and (command.is_write or ctx.effects is not None):
+        if ctx.dirty and (command.is_write or ctx.effects is not None):
             self._propagation.add_effects(ctx, words)
-        ctx.command, ctx.words, ctx.effects, ctx.dirty = kept
-        if dirty:
-            ctx.dirty += dirty
-            ctx.effects = ctx.effects or []  # the outer request is not propagated itself
+        ctx.command, ctx.words = outer_command, outer_words
+        ctx.end_nested(outer_dirty, outer_effects)
         return reply
 
     def apart(self, database: Database, words: list[bytes], body: Callable[[], Any]) -> Any:
@@ -184,7 +176,7 @@ class Commands:
             result = error.as_reply()
         if ctx.dirty or self._propagation.pending:
             self._propagation.send_effects(ctx, words)
-        restore_call(ctx, saved)
+        ctx.restore(saved)
         if self._waiting.ready:
             self._waiting.serve()
         if database.accounting.due:

@@ -45,6 +45,14 @@ class Waiters(OrderedDict["Session", Need]):
 
 
 @dataclass(slots=True)
+class DelayedInvalidations:
+    """The invalidations that must follow the reply of a blocked client, because it may show the keys as they were."""
+
+    keys: dict[bytes, bool]  #: each key that the request reads, and whether it has changed meanwhile
+    all_keys: bool = False  #: the client must drop its whole cache
+
+
+@dataclass(slots=True)
 class Blocked:
     """A blocked command. ``attempt`` runs when one of ``keys`` was touched, and returns the reply or None."""
 
@@ -67,8 +75,7 @@ class Blocked:
     pinning: bool = False  #: such an XREAD whose ``$`` has yet to be read there
     restartable: bool = False  #: a command in slices that has changed nothing yet, and whose keys may move meanwhile
     done: bool = False  #: the command has taken effect and only its reply waits, so nothing may interrupt it
-    #: the keys that a command in slices reads, each with whether its invalidation waits for the reply; None: all keys
-    reading: dict[bytes | None, bool] | None = None
+    invalidations: DelayedInvalidations | None = None  #: if the client caches what its request reads
     # ---- written by ``BlockedClients``
     due: SharedField[int | None] = None  #: see ``Deadlines``
     among: SharedField[tuple[Waiters, ...]] = ()  #: the blocked clients of each of its keys

@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
+import pytest
+
 from tests.repository.sources import PACKAGES, ROOT, modules, project_files
 
 Function = ast.FunctionDef | ast.AsyncFunctionDef
@@ -102,6 +104,17 @@ def test_no_file_names_a_path_of_one_machine() -> None:
 
 def test_no_file_names_the_host_of_a_registry() -> None:
     _nothing(_lines_with(REGISTRY))
+
+
+@pytest.mark.parametrize(
+    ("pattern", "home"),
+    [
+        (r"\blink [<>]=? 0", "shardkv/cluster/events.py"),
+        (r"\b(ctx|call)\.effects(, [\w.]+)* = ", "shardkv/state/call.py"),
+    ],
+)
+def test_a_value_with_a_private_meaning_is_used_in_one_module(pattern: str, home: str) -> None:
+    _nothing([line for line in _lines_with(re.compile(pattern)) if not line.startswith((home, "tests/"))])
 
 
 def test_every_word_to_a_checker_has_its_reason_on_its_line() -> None:

@@ -51,6 +51,7 @@ from shardkv.cluster.events import (
     Reconfigured,
     Resolved,
     Tick,
+    is_outbound,
 )
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.migration.orphan_slots import claims_of, foreign_slots
@@ -557,8 +558,10 @@ class Cluster:
             link.busy_until = max(link.busy_until, self.now) + len(encode(send.message)) / self.bandwidth
             self._at(link.busy_until, self._send_backlog, link, host, host.lives, send.message)
             return
-        link.header = send.message.header if send.link > 0 else link.header
-        queued_until = min(link.busy_until, self.now + _BUFFERED_BYTES / self.bandwidth) if send.link > 0 else 0.0
+        link.header = send.message.header if is_outbound(send.link) else link.header
+        queued_until = (
+            min(link.busy_until, self.now + _BUFFERED_BYTES / self.bandwidth) if is_outbound(send.link) else 0.0
+        )
         self._carry(link, host, send.link, send.message, max(self._wire(), queued_until))
 
     def _send_backlog(self, link: Link, host: Host, life: int, message: Published) -> None:

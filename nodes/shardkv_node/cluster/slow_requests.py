@@ -50,9 +50,10 @@ class SlowRequests:
         self._announce = announce
         self._thread: HintThread | None = None
         self._may_start = is_compiled("..clients.hint_thread", __package__)
-        self._chain = [b""]
+        self._hints = [b""]  #: The last hint that was announced, and then those that are prepared.
         self._configured: object = None
-        self._addresses: tuple[object, list[tuple[str, int]]] = None, []  #: with what they rest on, if they are final
+        self._addresses: list[tuple[str, int]] = []
+        self._addresses_valid_for: object = None  #: The view and the state of the resolver, or None if they may change.
         self._receivers: set[NodeId] = set()  #: The peers that have those addresses.
         self._update_at = 0.0
         self.last_hint = b""
@@ -74,10 +75,10 @@ class SlowRequests:
             self._start_thread()
         if (thread := self._thread) is None:
             return
-        sent = thread.check_in()
-        if self._chain[sent] != self.last_hint or stopwatch() >= self._update_at:
+        hints_sent = thread.check_in()
+        if self._hints[hints_sent] != self.last_hint or stopwatch() >= self._update_at:
             self._update_at = stopwatch() + _UPDATE_SECONDS
-            self._update(thread, sent)
+            self._update(thread, hints_sent)
 
     def note_sender(self, node: NodeId) -> None:
         """Include a new peer at once, since the next request may be slow. Call this after each message of the bus."""
@@ -95,15 +96,15 @@ class SlowRequests:
         except OSError as error:
             self._log("warning", f"cluster-busy-timeout has no effect, because no thread can start: {error.strerror}")
 
-    def _update(self, thread: HintThread, sent: int) -> None:
+    def _update(self, thread: HintThread, hints_sent: int) -> None:
         """Give the thread the current peers and options, and enough hints for the longest request."""
         settings, view = self._machine.settings, self._machine.view
         interval = max(settings.node_timeout * HINT_INTERVAL, _SHORTEST_INTERVAL)
         most = min(int(settings.busy_timeout / interval), _MOST_HINTS)
-        if len(self._chain) - sent <= most:
-            self._chain, sent = make_chain(secrets.token_bytes(VALUE_SIZE), 2 * most), 0
+        if len(self._hints) - hints_sent <= most:
+            self._hints, hints_sent = make_chain(secrets.token_bytes(VALUE_SIZE), 2 * most), 0
             self.chains += 1
-            thread.set_values(b"".join(self._chain[1:]))
+            thread.set_values(b"".join(self._hints[1:]))
         addresses = self._addresses_of_peers()
         wanted = (
             MAGIC + view.myself.encode(),
@@ -115,18 +116,18 @@ class SlowRequests:
         if wanted != self._configured:
             self._configured = wanted
             thread.configure(*wanted)
-        if self._chain[sent] != self.last_hint:
-            self.last_hint = self._chain[sent]
+        if self._hints[hints_sent] != self.last_hint:
+            self.last_hint = self._hints[hints_sent]
             self._announce()
 
     def _addresses_of_peers(self) -> list[tuple[str, int]]:
         """Return where the hints go, the most important nodes first."""
         view = self._machine.view
-        if self._addresses[0] != (state := (view.token, resolver.changes)):
+        if self._addresses_valid_for != (state := (view.identity, resolver.changes)):
             peers = [node for node in view.nodes.values() if self._machine.takes_hints(node.id)]
             peers.sort(key=lambda node: (node.shard_id != view.me.shard_id, not view.votes(node)))
             self._receivers = {node.id for node in peers if resolver.reached(node.ip)}
             is_final = len(peers) + 1 == len(view.nodes)
-            places = [(resolver.reached(node.ip), node.bus_port) for node in peers]
-            self._addresses = state if is_final else None, places
-        return self._addresses[1]
+            self._addresses = [(resolver.reached(node.ip), node.bus_port) for node in peers]
+            self._addresses_valid_for = state if is_final else None
+        return self._addresses

@@ -85,7 +85,7 @@ def restore_definitions(
     try:
         revisions = stored_revisions(loader) if isinstance(loader, RdbLoader) and not only_functions else None
         services = engine.keys.services.read(loader.module_data, engine.modules.tables.services)
-        engine.scripts.restore_libraries(loader.libraries, flush=flush, replace=replace, patient=True)
+        engine.scripts.restore_libraries(loader.libraries, flush=flush, replace=replace, no_time_limit=True)
         if revisions is not None:
             engine.sharding.ledger.replace(loader.remarks.get(ledger.FIELD) if engine.config.cluster_enabled else None)
             engine.sharding.inherit(loader.remarks.get(slot_state.FIELD))

@@ -161,7 +161,7 @@ class EndpointPort:
         had_all_keys, self._has_all_keys = self._has_all_keys, enabled and front.has_all_keys(view, view.me)
         if had_all_keys and not self._has_all_keys:
             self._close_sessions(lambda session: session.mode is Mode.REPLICA, self._reactor.close)
-        node = front.serving(view) if enabled else None
+        node = front.front_of(view) if enabled else None
         is_front = node is view.me and (self.is_front or view.state == "ok")
         remote = None if node is None or node is view.me or node.flags & FAILING else node
         if (is_front, _identity_of(remote)) != (self.is_front, _identity_of(self._remote_front)):

@@ -42,7 +42,7 @@ def is_cut_off(view: ClusterView) -> bool:
     return len(view.reachable_voters()) < view.quorum
 
 
-def serving(view: ClusterView, slot: int = FRONT_SLOT) -> Node | None:
+def front_of(view: ClusterView, slot: int = FRONT_SLOT) -> Node | None:
     """Return the owner of a slot. While that node has failed, return the owner of the next slot instead. Returns None
     if there is no such primary, or if this node is cut off."""
     if is_cut_off(view):

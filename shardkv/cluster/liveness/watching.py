@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ..clients.front import serving
+from ..clients.front import front_of
 from ..peers import Peer
 from ..timing import RENEWAL
 from ..topology.nodes import FAILING, NodeId
@@ -47,11 +47,11 @@ def is_only_listened_to(core: Core, peer: Peer) -> bool:
 def choose_watched(core: Core) -> None:
     """Bring the choice up to date. Called at every tick."""
     view, state = core.view, core.bus.watching
-    if state.chosen_in is view.token:
+    if state.chosen_in is view.identity:
         return
     needed = _needed_nodes(core)
     added = set(core.peers) if view.is_acceptor and not state.watches_all else needed - state.needed
-    state.needed, state.watches_all, state.chosen_in = needed, view.is_acceptor, view.token
+    state.needed, state.watches_all, state.chosen_in = needed, view.is_acceptor, view.identity
     for node in sorted(added & core.peers.keys()):
         core.schedule_check(core.peers[node], core.now)
 
@@ -62,15 +62,14 @@ def _needed_nodes(core: Core) -> set[NodeId]:
     only its pong lets this node leave too (``leaders.py``)."""
     view = core.view
     leader = view.leaders.get(view.me.shard_id)
-    partners = {*view.taken, *view.migrating.values(), *view.importing.values()}
     nodes = [
         view.my_shard_primary,
         None if leader is None else view.nodes.get(leader.node),
         *(view.shard_mates if view.me.is_primary or view.my_shard_primary.flags & FAILING else ()),
-        serving(view) if core.settings.endpoint_port else None,
-        *(view.successor_of(view.nodes[node]) for node in partners),
+        front_of(view) if core.settings.endpoint_port else None,
+        *(view.successor_of(view.nodes[node]) for node in view.migration_partners),
         *map(view.taker_of, view.offers),
-        *(node for node in (view.nodes.values() if view.strays else ()) if node.slots & view.strays),
+        *view.owners_of_foreign_keys,
     ]
     return {*view.voter_list.ids, *(node.id for node in nodes if node is not None)}
 

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ..events import Credential, LinkUp, Received
+from ..events import Credential, LinkUp, Received, is_outbound
 from ..peers import Peer
 from ..releases import release_of
 from ..timing import LOG_INTERVAL, SLOW_ANSWER
@@ -55,7 +55,7 @@ def admit_message(core: Core, event: Received) -> bool:
         _complain(core, event, "this cluster has voters, which its release does not know; upgrade it")
         core.cut(event.link)
         return False
-    if event.link > 0 or event.credential not in _REASONS:
+    if is_outbound(event.link) or event.credential not in _REASONS:
         return True
     peer = core.peers.get(event.message.header.sender)
     if peer is None:

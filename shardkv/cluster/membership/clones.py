@@ -11,7 +11,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Duplicate
-from ..events import Received
+from ..events import Received, is_outbound
 from ..liveness.gossip import ping_without_gossip
 from ..peers import Peer
 from ..timing import LOG_INTERVAL, SILENCE, SLOW_ANSWER
@@ -30,7 +30,7 @@ def admit_process(core: Core, event: Received) -> bool:
     peer = core.peers.get(header.sender)
     if peer is None or header.process == peer.processes.original:
         return True
-    if event.link > 0:
+    if is_outbound(event.link):
         if event.link == peer.links.outbound:
             peer.processes.accept(header.process)
         return True

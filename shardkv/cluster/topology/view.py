@@ -123,8 +123,8 @@ class ClusterView:
         return tuple(owners)
 
     @cached_property
-    def token(self) -> object:
-        """An identity token for this view, which can be kept without keeping the node table alive."""
+    def identity(self) -> object:
+        """An object that only this view has. It can be kept without keeping the node table alive."""
         return object()
 
     @cached_property
@@ -242,6 +242,16 @@ class ClusterView:
         taker = self.leader_of(offer.shard) or max(members, key=lambda node: node.is_primary, default=None)
         return taker or (self.successor_of(self.nodes[offer.target]) if offer.target in self.nodes else None)
 
+    @property
+    def migration_partners(self) -> set[NodeId]:
+        """The nodes to or from which a slot of this node is moving, and those that have yet to release one."""
+        return {*self.taken, *self.migrating.values(), *self.importing.values()}
+
+    @property
+    def owners_of_foreign_keys(self) -> list[Node]:
+        """The owners of the slots in which this node has keys during an atomic import or deletion."""
+        return [node for node in self.nodes.values() if node.slots & self.strays] if self.strays else []
+
     def taken_from(self, claimant: NodeId) -> int:
         """The slots that were taken from ``claimant`` by command, or from another node of its shard."""
         shard = self.nodes[claimant].shard_id
@@ -266,7 +276,7 @@ class ClusterView:
         if "nodes" in changes or "myself" in changes:
             for name in _FOUND_OUT:
                 known.pop(name, None)
-        known.pop("token", None)
+        known.pop("identity", None)
         known.update(changes)
         return view
 

@@ -103,7 +103,7 @@ def function_load(ctx: Context, words: list[bytes]) -> bytes:
             raise ReplyError(f"ERR Unknown option given: {word.decode('utf-8', 'surrogateescape')}")
         replace = True
     with _changing_libraries(ctx):
-        return ctx.scripts.load_library(code, replace=replace, patient=ctx.applying_stream)
+        return ctx.scripts.load_library(code, replace=replace, no_time_limit=ctx.applying_stream)
 
 
 @command(
@@ -235,7 +235,7 @@ def function_restore(ctx: Context, words: list[bytes]) -> Simple:
         raise ReplyError("ERR DUMP payload version or checksum are wrong")
     with _changing_libraries(ctx):
         ctx.scripts.restore_libraries(
-            codes, flush=policy == b"FLUSH", replace=policy == b"REPLACE", patient=ctx.applying_stream
+            codes, flush=policy == b"FLUSH", replace=policy == b"REPLACE", no_time_limit=ctx.applying_stream
         )
     if (payload := with_checksum(words[2])) is not words[2]:
         ctx.replicate(*words[:2], payload, *words[3:])

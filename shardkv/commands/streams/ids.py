@@ -101,7 +101,7 @@ def notice(ctx: Context, name: bytes, event: str, changes: int = 1) -> None:
 def propagate_only(ctx: Context) -> None:
     """Propagate only what is passed to ``ctx.replicate``, which may be nothing."""
     if ctx.effects is None:
-        ctx.effects = []
+        ctx.propagate_nothing()
 
 
 def wrong_subcommand(words: list[bytes]) -> ReplyError:

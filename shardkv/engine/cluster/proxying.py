@@ -134,8 +134,8 @@ class Proxying:
             case Way.SUBSCRIBE:
                 return self._spanning.listen(session, command, words)
             case Way.TRANSACTION:
-                instead = partial(self._forward_instead, session, command, words, refusal)
-                return self._spanning.transact(session, command, words, [(command, words)], None, instead)
+                fall_back = partial(self._forward_instead, session, command, words, refusal)
+                return self._spanning.transact(session, command, words, [(command, words)], fall_back)
         plan = self._planner.request(way, session, command, words, partial(self._watches, session))
         if plan is None:
             return refusal
@@ -147,8 +147,8 @@ class Proxying:
         called = filter(None, (self._ctx.commands.look_up(its_words) for its_words, _ in journal))
         if not any(map(has_effects, called)):
             return self._take(Way.TRANSACTION, session, command, words, None)
-        instead = partial(self._forward_instead, session, command, words, None)
-        return self._spanning.transact(session, command, words, [(command, words)], None, instead, journal)
+        fall_back = partial(self._forward_instead, session, command, words, None)
+        return self._spanning.transact(session, command, words, [(command, words)], fall_back, journal=journal)
 
     def _forward_instead(
         self, session: Session, command: Command, words: list[bytes], refusal: ReplyError | None, done: Done
@@ -311,7 +311,7 @@ class Proxying:
         if sum(not served[slot] for slot, _ in groupby(slots)) < _TOGETHER_FROM:
             return 0
 
-        def instead(done: Done) -> None:
+        def fall_back(done: Done) -> None:
             piped = [Piped(place, words, _repeatable(command)) for place, (command, words) in enumerate(queue)]
             done = partial(self._spanning.after_effects, slots, done)
             self.forwarder.carry(session, one_by_one(zip(slots, piped, strict=True)), done)
@@ -319,7 +319,7 @@ class Proxying:
         for (command, _), slot in zip(queue[1:], slots[1:], strict=True):
             if not served[slot]:
                 self._count(command)
-        self._spanning.transact(session, *queue[0], queue, None, instead)
+        self._spanning.transact(session, *queue[0], queue, fall_back)
         return len(queue)
 
     def finish_run(
@@ -420,7 +420,7 @@ class Proxying:
         for node, places in self.forwarder.watching.get(session, {}).items():
             watches += [(key, db, node, self.forwarder.remembers(session, node)) for db, key in places]
 
-        def instead(done: Done) -> None:
+        def fall_back(done: Done) -> None:
             plan = self._plan_of_exec(session, queue)
             if isinstance(plan, ReplyError):
                 done(encode(plan, session.resp3))
@@ -428,7 +428,7 @@ class Proxying:
                 self.forwarder.carry(session, plan, done)
 
         session.queue = None
-        return self._spanning.transact(session, command, words, queue, watches, instead)
+        return self._spanning.transact(session, command, words, queue, fall_back, is_exec=True, watches=watches)
 
     def _watches(self, session: Session, node: NodeId, key: bytes) -> None:
         self.forwarder.watching.setdefault(session, {}).setdefault(node, []).append((session.db.index, key))

@@ -61,7 +61,7 @@ def _slot(view: ClusterView, name: bytes) -> int:
 def _named(view: ClusterView, name: bytes) -> Node | None:
     """The node for a service; while none is healthy, the failed one. None if this node is cut off."""
     slot = _slot(view, name)
-    return None if front.is_cut_off(view) else front.serving(view, slot) or view.owner_of(slot)
+    return None if front.is_cut_off(view) else front.front_of(view, slot) or view.owner_of(slot)
 
 
 def _address(ctx: Context, node: Node, client: Session, role: bytes = b"master") -> list[bytes]:
@@ -196,11 +196,11 @@ class Announcer:
         """Call when the cluster view may have changed."""
         ctx = self._ctx
         view = _view(ctx)
-        if not ctx.sharding.proxying or view.token is self._seen:
+        if not ctx.sharding.proxying or view.identity is self._seen:
             return
-        self._seen = view.token
+        self._seen = view.identity
         for name in _names(ctx):
-            old, master = self._services.get(name), front.serving(view, _slot(view, name))
+            old, master = self._services.get(name), front.front_of(view, _slot(view, name))
             was_here = old is not None and old.master.id == view.myself and not old.down
             if master is not None:
                 healthy = (node for node in view.replicas_of(master.id) if not node.failing)

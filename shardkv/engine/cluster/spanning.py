@@ -15,6 +15,7 @@ from ...resp.replies import NO_REPLY
 from ...resp.reply_cutter import elements
 from ...state.client_pause import POSTPONED
 from ...state.scripting.running import Journal
+from ...state.session import DelayedInvalidations
 from ...state.sharding.ways import Queued
 from .shard_events import interests_of
 from .transactions.host import Waits
@@ -53,43 +54,45 @@ class Spanning:
         command: Command,
         words: Words,
         queue: Sequence[Queued],
-        watches: list[Watch] | None,
-        instead: Callable[[Done], None],
+        fall_back: Callable[[Done], None],
+        *,
+        is_exec: bool = False,
+        watches: Sequence[Watch] = (),
         journal: Journal | None = None,
     ) -> Any:
-        """Run one command or a pipeline, or with ``watches`` an EXEC, as a transaction. ``instead`` takes over if a
-        shard runs a release without them, or refuses a pipeline. ``journal``: of a script that has begun to write.
+        """Run one command, a pipeline or an EXEC as a transaction. ``fall_back`` takes over if a shard runs a release
+        without transactions, or refuses a pipeline. ``journal`` has the calls of a script that has begun to write.
         Raises ReplyError."""
-        request, reply_sources = request_of(self._ctx, session, queue, watches)
-        done = self._block(session, command, words, queue if watches is not None else ())
-        is_pipeline = watches is None and len(queue) > 1
+        request, reply_sources = request_of(self._ctx, session, queue, list(watches) if is_exec else None)
+        reply_to_client = self._block(session, command, words, queue if is_exec else ())
+        is_pipeline = not is_exec and len(queue) > 1
 
-        def finish(outcome: Outcome) -> None:
+        def on_outcome(outcome: Outcome) -> None:
             refused = outcome.kind == End.DONE and outcome.replies is None
             if outcome.kind == End.OUTDATED or (is_pipeline and refused and not outcome.written):
-                instead(done)
+                fall_back(reply_to_client)
                 return
-            if watches is not None and not session.closed:
+            if is_exec and not session.closed:
                 self._ctx.clients.transactions.end(session)
             owners = self._machine.host.view.owners
             for slot in outcome.written:
                 session.written_to[owners[slot]] = slot
             if outcome.replies is None:
-                done(outcome.reply if refused and not is_pipeline else None)
+                reply_to_client(outcome.reply if refused and not is_pipeline else None)
             else:
-                self.after_effects(outcome.written, answer, outcome.replies)
+                self.after_effects(outcome.written, join_and_reply, outcome.replies)
 
-        def answer(replies: list[bytes]) -> None:
+        def join_and_reply(replies: list[bytes]) -> None:
             if len(replies) != len(reply_sources):
                 replies = self._complete(session, reply_sources, replies)
-            done(b"".join(replies) if watches is None else join_array(replies))
+            reply_to_client(join_array(replies) if is_exec else b"".join(replies))
 
         if journal is not None:
-            self._machine.take_over(request, journal, finish)
+            self._machine.take_over(request, journal, on_outcome)
         elif request.commands or request.watches:
-            self.when_tracked(session, queue, lambda: self._machine.begin(session, request, finish))
+            self.when_tracked(session, queue, lambda: self._machine.begin(session, request, on_outcome))
         else:
-            self._machine.work(lambda: finish(Outcome(End.DONE, [])))
+            self._machine.work(lambda: on_outcome(Outcome(End.DONE, [])))
         return NO_REPLY
 
     def publish_after(self, session: Session, queue: Sequence[Queued], done: Done, reply: bytes | None) -> None:
@@ -135,14 +138,14 @@ class Spanning:
         reads = [(command, words) for command, words in queue if Flags.READONLY in command.flags or command.runs_script]
         keys = [key for command, words in reads for key in keys_of(command, words)]
         # An invalidation comes by another connection than the reply, and must not overtake it.
-        reading = blocked.reading = dict.fromkeys((None, *keys), False)
+        delayed = blocked.invalidations = DelayedInvalidations(dict.fromkeys(keys, False))
         if not keys or not tracking.remembers:
             then()
             return
         self._ctx.observers.messages.remember(session, keys)
 
         def track() -> Waits[None]:
-            reading.update(dict.fromkeys((yield from self._machine.shard_events.track_for(keys)), True))
+            delayed.keys.update(dict.fromkeys((yield from self._machine.shard_events.track_for(keys)), True))
             if not session.closed:
                 then()
 

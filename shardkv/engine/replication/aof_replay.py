@@ -13,7 +13,7 @@ from ...config.redaction import redact
 from ...declaration.spec import Command
 from ...errors import ReplyError
 from ...persist.rdb.faults import PATH_HASH, more_databases
-from ...state.call import restore_call, save_call
+from ...state.call import save_call
 from ...state.ports import DataPlane
 from ...state.session import Session
 from .failed_writes import describe_loss
@@ -65,7 +65,7 @@ class Replay:
         try:
             return self._feed(commands)
         finally:
-            restore_call(ctx, saved)
+            ctx.restore(saved)
 
     def feed_bytes(self, fast_path: DataPlane, data: bytes, begin: int) -> tuple[int, int, int]:
         """Let the fast path replay raw bytes. Returns how far it got, the end of the next command, which is for
@@ -112,8 +112,7 @@ class Replay:
         session, words = self._session, _translated(words)
         command = self._command(words)
         ctx = self._engine.context
-        ctx.session, ctx.db = session, session.db
-        ctx.dirty, ctx.effects = 0, None
+        ctx.begin_request(session)
         ctx.inside = 1  # nothing may block
         ctx.command, ctx.words = command, words
         reply: Any

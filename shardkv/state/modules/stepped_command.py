@@ -23,7 +23,7 @@ from ..observers.blocking import BlockedClients
 from ..readiness import Readiness
 from ..replication.downstream import Downstream
 from ..replication.propagation import Propagation
-from ..session import Blocked
+from ..session import Blocked, DelayedInvalidations
 from ..sharding.sharding import Sharding
 from ..statistics.instruments import Instruments
 from .services import Services
@@ -145,7 +145,7 @@ class SteppedCommand:
         keys = [ctx.words[at] for at in ctx.command.key_positions(ctx.words)]
         blocked.restartable = bool(keys) and not ctx.dirty
         if keys and self._session.tracking is not None and not ctx.command.is_write:
-            blocked.reading = dict.fromkeys([None, *keys], False)
+            blocked.invalidations = DelayedInvalidations(dict.fromkeys(keys, False))
         self._waiting.add(self._session, blocked)
 
     def _resume(self, ctx: Call) -> Any:

@@ -19,7 +19,7 @@ from ...resp.encoder import respond
 from ...resp.replies import NO_REPLY
 from ...values.streams import StreamValue
 from ..batch_time import BatchTime
-from ..call import Call, restore_call, switch_call
+from ..call import Call, switch_call
 from ..clients.access_control import Access
 from ..faults import FAULTS, log_fault
 from ..readiness import Readiness
@@ -211,8 +211,8 @@ class BlockedClients:
                 self._statistics.instruments.log_large_reply(session, blocked.words, reply, size)
                 if self._statistics.slot_counts is not None:
                     self._statistics.slot_counts.count_blocked_reply(blocked, size)
-        if blocked is not None and blocked.reading:
-            self._messages.replied_in_slices(session, blocked.reading)
+        if blocked is not None and blocked.invalidations is not None:
+            self._messages.replied_in_slices(session, blocked.invalidations)
         self._world.wake(session)
 
     def end_all(self, reply: ReplyError, elsewhere: ReplyError | None = None) -> None:
@@ -332,7 +332,7 @@ class BlockedClients:
             ctx.dirty = 0
         self._messages.end_serving()
         self._propagation.send_effects(ctx, blocked.words)
-        restore_call(ctx, saved)
+        ctx.restore(saved)
 
     def time_out(self, now: int) -> None:
         """Handle the timeouts and retries that are due."""

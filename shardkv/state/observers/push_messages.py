@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import filterfalse
 from operator import attrgetter
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from ...declaration.flags import Flags
 from ...extensions import SharedField
@@ -24,7 +24,7 @@ from ...resp.encoder import encode
 from ...resp.replies import Push
 from ..call import Call
 from ..clients.sessions import Sessions
-from ..session import NAME_BYTES, Session
+from ..session import NAME_BYTES, DelayedInvalidations, Session
 from .interests import Interest, Interests
 
 if TYPE_CHECKING:
@@ -40,6 +40,13 @@ _hears_all_shards: Final = attrgetter("hears_all_shards")
 
 def _may_ask_sentinel(session: Session) -> bool:
     return not session.mode.hides_cluster
+
+
+class _Deferred(NamedTuple):
+    """What a blocked client gets after its reply, in this order."""
+
+    messages: list[bytes]
+    invalidations: list[bytes]
 
 
 class Messages:
@@ -80,7 +87,7 @@ class Messages:
         self._invalid: list[bytes] = []  #: invalidations come last
         self._outer: Session | None = None  #: the client whose command unblocked the one being served
         #: deferred messages and invalidations of the client being served
-        self._served: tuple[list[bytes], list[bytes]] | None = None
+        self._served: _Deferred | None = None
         self._leaves_events = False  #: see ``leave_events_to_primary``
         self._round_open: SharedField[bool] = False  #: changed keys are to be broadcast at the end of the round
 
@@ -220,13 +227,13 @@ class Messages:
         """Make one tracking client drop its cache."""
         self._invalidate(session.id, None)
 
-    def replied_in_slices(self, session: Session, reading: dict[bytes | None, bool]) -> None:
+    def replied_in_slices(self, session: Session, delayed: DelayedInvalidations) -> None:
         """Send the invalidations that have waited for a reply, which may show the keys as they were before."""
         if session.tracking is None:
             return
-        if reading[None]:
+        if delayed.all_keys:
             self._invalidate(session.id, None)
-        elif keys := [key for key, changed in reading.items() if changed and key is not None]:
+        elif keys := [key for key, changed in delayed.keys.items() if changed]:
             self._invalidate(session.id, keys)
 
     def end_round(self) -> None:
@@ -262,10 +269,12 @@ class Messages:
         sessions = self._sessions
         tracking = self.tracking.clients[client]
         session = target = sessions[client]
-        if session.blocked is not None and (reading := session.blocked.reading):
-            named: list[bytes | None] = [None] if keys is None else [*keys]
-            reading |= {key: True for key in named if key in reading}
-            if not (keys := [key for key in keys or () if key not in reading]):
+        if session.blocked is not None and (delayed := session.blocked.invalidations) is not None:
+            if keys is None:
+                delayed.all_keys = True
+                return
+            delayed.keys |= {key: True for key in keys if key in delayed.keys}
+            if not (keys := [key for key in keys if key not in delayed.keys]):
                 return
         if tracking.redirect:
             found = sessions.get(tracking.redirect)
@@ -292,7 +301,7 @@ class Messages:
             return
         served = self._served
         if served is not None and session is self._call.client:
-            served[last].append(data)
+            (served.invalidations if last else served.messages).append(data)
             return
         if session is not (self._call.client if served is None else self._outer):
             session.out.append(data)
@@ -307,15 +316,14 @@ class Messages:
     def begin_serving(self, session: Session) -> None:
         """Defer messages to a blocked client while its command is retried."""
         self._outer, self._call.client = self._call.client, session
-        self._served = ([], [])
+        self._served = _Deferred([], [])
 
     def end_serving(self) -> None:
         """Send the messages deferred since ``begin_serving``."""
         assert self._served is not None
         assert self._call.client is not None
-        late, invalid = self._served
-        self._call.client.out += late
-        self._call.client.out += invalid
+        self._call.client.out += self._served.messages
+        self._call.client.out += self._served.invalidations
         self._call.client, self._outer, self._served = self._outer, None, None
 
     @contextmanager

@@ -34,7 +34,7 @@ class Interpreter(Protocol):
 LOOK_SECONDS: Final = 0.005
 
 _NOT_NOW: Final = ReplyError("ERR Commands can only be called while a script is running")
-STRAYED: Final = ReplyError("ERR The script goes on as a transaction")
+NEEDS_TRANSACTION: Final = ReplyError("ERR The script goes on as a transaction")
 _UNKNOWN: Final = ReplyError("ERR Unknown Redis command called from script")
 _MISCOUNTED: Final = ReplyError("ERR Wrong number of args calling Redis command from script")
 
@@ -107,16 +107,16 @@ class ScriptCalls:
         run = self.running
         if run is None:
             return _NOT_NOW
-        if run.strayed:
-            return STRAYED
+        if run.needs_transaction:
+            return NEEDS_TRANSACTION
         command = self._commands.look_up(words)
         if command is None:
             return self._refused(None, _UNKNOWN)
         if not command.fewest <= len(words) <= command.most:
             return self._refused(command, _MISCOUNTED)
         if run.journal is not None and not _stays(run, command, words):
-            self.stray(run)
-            return STRAYED
+            self.stop_for_transaction(run)
+            return NEEDS_TRANSACTION
         for check in self._checks.minimal if run.free else self._checks.all:
             refusal = check(run, command, words)
             if refusal is not None:
@@ -129,11 +129,11 @@ class ScriptCalls:
         self.check_time_soon()
         return reply
 
-    def stray(self, run: Running) -> None:
+    def stop_for_transaction(self, run: Running) -> None:
         """Stop a script that began without a transaction, so that one can take over. The script may catch the error,
         but gets no more replies."""
         assert self.interpreter is not None
-        run.strayed, run.direct = True, False
+        run.needs_transaction, run.direct = True, False
         if self.interpreter.compiled_calls is not None:
             self.interpreter.compiled_calls.allow_handlers(False)
         self.interpreter.urge()

@@ -31,12 +31,17 @@ class Running:
     starved: SharedField[bool] = False  #: it started out of memory, without the flag allow-oom
     killed: SharedField[bool] = False
     library: SharedField[Library | None] = None  #: the one being loaded
-    patient: SharedField[bool] = False  #: loading has no time limit
+    no_time_limit: SharedField[bool] = False  #: for loading the library
     #: The calls and replies of a script that is expected to keep to one slot, in case a transaction must take over.
     journal: SharedField[Journal | None] = None
-    strayed: SharedField[bool] = False  #: the script was stopped, so that a transaction can take over
+    needs_transaction: SharedField[bool] = False  #: the script was stopped, so that a transaction can take over
 
     is_function: ClassVar[bool] = False
+
+    @property
+    def may_become_transaction(self) -> bool:
+        """Whether a transaction across shards can take the script over."""
+        return self.journal is not None
 
 
 class RunningFunction(Running):

@@ -213,10 +213,10 @@ class Scripts:
         if script.keeps_to_slot and not ctx.inside and self._sharding.could_take_over(ctx.session, words):
             run.journal = []
         reply = self._run(ctx, run, self._for_eval or self._evaluating, script.function, keys)
-        return self.hand_over(ctx, script, run) if run.strayed else reply
+        return self.hand_over(ctx, script, run) if run.needs_transaction else reply
 
     def hand_over(self, ctx: Call, script: Script, run: Running) -> Any:
-        """Have a transaction finish a script that has strayed. Returns the reply, which is usually none yet."""
+        """Have a transaction finish a script that needs another shard. Returns the reply, which is usually none yet."""
         assert self._sharding.take_over is not None
         assert run.journal is not None
         script.keeps_to_slot = ctx.in_script = False
@@ -289,7 +289,7 @@ class Scripts:
         run.free = skips_checks and not routed and not session.restricted
         run.direct = session.on_fast_path and run.journal is None and (not routed or bool(run.flags & _ANY_SLOT))
         run.starved = self._memory.starved and not session.is_primary and not run.flags & ScriptFlags.ALLOW_OOM
-        ctx.effects = []
+        ctx.propagate_nothing()
         self._calls.begin(run, sandbox)
         try:
             reply = sandbox.run(function, run.name, run.words[3:], keys, session.resp3)
@@ -361,9 +361,9 @@ class Scripts:
         return function, keys
 
     def load_library(
-        self, code: bytes, *, replace: bool, registry: Registry | None = None, patient: bool = False
+        self, code: bytes, *, replace: bool, registry: Registry | None = None, no_time_limit: bool = False
     ) -> bytes:
-        """FUNCTION LOAD, into ``registry`` if given, and without a time limit if ``patient``. Returns the library's
+        """FUNCTION LOAD, into ``registry`` if given. Returns the library's
         name. Raises ReplyError, and then nothing has changed."""
         name, text = library_name(code)
         target = self.store.registry if registry is None else registry
@@ -376,7 +376,7 @@ class Scripts:
         session: Session = self._call.session
         run = RunningFunction(name, [], session, self._time.stopwatch(), ScriptFlags.NONE, read_only=True)
         run.library = library
-        run.patient = patient
+        run.no_time_limit = no_time_limit
         self._calls.begin(run, sandbox)
         try:
             sandbox.load_library(function)
@@ -397,12 +397,12 @@ class Scripts:
         """The sources of all libraries, for snapshots and FUNCTION DUMP."""
         return [library.code for library in self.store.registry.libraries.values()]
 
-    def restore_libraries(self, codes: list[bytes], *, flush: bool, replace: bool, patient: bool = False) -> None:
+    def restore_libraries(self, codes: list[bytes], *, flush: bool, replace: bool, no_time_limit: bool = False) -> None:
         """Load several libraries atomically. ``flush`` replaces all libraries, ``replace`` those with the same names.
         Raises ReplyError."""
         planned = Registry() if flush else self.store.registry.copy()
         for code in codes:
-            self.load_library(code, replace=replace, registry=planned, patient=patient)
+            self.load_library(code, replace=replace, registry=planned, no_time_limit=no_time_limit)
         self.store.registry = planned
 
     # ---- memory

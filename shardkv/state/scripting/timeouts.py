@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING, Final
 from ...config import Config
 from ...errors import ReplyError
 from ..batch_time import BatchTime
-from ..call import Call, restore_call, save_call
+from ..call import Call, save_call
 from ..observers.blocking import BlockedClients
 from ..observers.push_messages import Messages
 from ..readiness import Readiness
 from ..replication.propagation import Propagation
 from ..world import World
-from .calls import STRAYED
+from .calls import NEEDS_TRANSACTION
 
 if TYPE_CHECKING:
     from .calls import ScriptCalls
@@ -70,18 +70,18 @@ class Overtime:
         run = self._calls.running
         if run is None:
             return None
-        if run.strayed:
-            return STRAYED.text.encode()
+        if run.needs_transaction:
+            return NEEDS_TRANSACTION.text.encode()
         seconds = self._time.stopwatch() - run.started
         if run.library is not None:
-            return _LOAD_TIMEOUT if seconds > LOAD_SECONDS and not run.patient else None
+            return _LOAD_TIMEOUT if seconds > LOAD_SECONDS and not run.no_time_limit else None
         if self._readiness.busy is None and not run.killed:
             threshold = self._config.busy_reply_threshold
             if not threshold or seconds * 1000 < threshold:
                 return None
-            if run.journal is not None:  # a transaction takes turns with other clients
-                self._calls.stray(run)
-                return STRAYED.text.encode()
+            if run.may_become_transaction:  # a transaction takes turns with other clients
+                self._calls.stop_for_transaction(run)
+                return NEEDS_TRANSACTION.text.encode()
             self._begin(run, seconds)
         if self._readiness.busy is not None:
             self._serve_others()
@@ -115,7 +115,7 @@ class Overtime:
             with self._messages.set_aside():
                 self._world.serve_others()
         finally:
-            restore_call(ctx, saved)
+            ctx.restore(saved)
             self._propagation.pending = pending + self._propagation.pending
             self._waiting.ready = ready | self._waiting.ready
             self._time.begin(now)

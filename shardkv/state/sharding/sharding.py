@@ -54,7 +54,7 @@ class Sharding:
         self.has_former_clients = False  #: it has redirected a client to that cluster
         self.forwarder: ForwarderPort | None = None
         self.transactions: TransactionsPort | None = None
-        #: blocks the client of a script that has strayed, and finishes that as a transaction
+        #: blocks the client of a script that needs another shard, and finishes that as a transaction
         self.take_over: Callable[[Session, Command, list[bytes], Journal], Any] | None = None
         self.own_ports = Mode.REDIRECTED  #: the mode that the node's own ports offer
         self.proxying = False  #: a port offers a mode that forwards

@@ -55,7 +55,7 @@ class SlotMaps:
         events, used, reply = self._kept.get((kind, resp3, tls), (-1, None, Encoded()))
         if events != machine.events:
             view, seen = machine.view, machine.liveness()
-            uses = view.token, machine.settings, kind.uses(view, seen)
+            uses = view.identity, machine.settings, kind.uses(view, seen)
             if uses != used:
                 reply = Encoded(encode(kind.build(view, seen, machine.settings, tls), resp3))
             self._kept[kind, resp3, tls] = machine.events, uses, reply

@@ -23,7 +23,7 @@ def store_batches(ctx: Context, payloads: list[bytes], slots: int) -> None:
         raise ReplyError(f"ERR Bad data format: {fault}") from None
     for batch in batches:
         _check(ctx, batch, slots)
-    ctx.effects = ctx.effects or []  # never this request itself
+    ctx.propagate_only_effects()
     for batch in batches:
         if batch.small_keys:
             _store_small_keys(ctx, batch)

@@ -75,21 +75,22 @@ class OutgoingSlots:
     ) -> None:
         self._ctx = ctx
         self._loads = loads
-        self._applies = applies
+        self._target_applies_writes = applies
         self._takes_usage = takes_usage
         self._sent: dict[Database, list[bytes]] = {}  #: the keys of this step whose LRU or LFU values must follow
         self._packing = Packing.of(ctx.config, compress=not applies)
         self._batch_packing = Packing.of(ctx.config, compress=False)
         self._states = bytearray(SLOT_COUNT)
         self._packer = msgpack.Packer()
-        self._simple: set[bytes] = set()  #: the names of replayable commands whose only key is their first argument
+        #: the names of replayable commands whose only key is their first argument
+        self._single_key_commands: set[bytes] = set()
         self._copying = self._copy(slots)
         #: the current keys of the slot that is being copied. Small ones are left out, as resending them costs little
         self._copied: set[Place] = set()
         #: each with the keys that were written together with it. Sent apart, they could outdate each other forever
         self._outdated: OrderedDict[Place, set[Place]] = OrderedDict()
         #: for a key, those that a recent write to it has changed without naming them, by a compaction rule for example
-        self._linked: dict[Place, set[Place]] = {}
+        self._changed_along_with: dict[Place, set[Place]] = {}
         self._requests: deque[_Request] = deque()
         self._step_bytes = self._step_items = 0
         self.write_bytes = 0  #: the memory of the queued writes
@@ -119,7 +120,7 @@ class OutgoingSlots:
             self.write_bytes -= request.size
             arguments = [self._packer.pack_array_header(len(arguments)) + b"".join(arguments)]
         elif request.head[0] == b"LOAD":  # a target without APPLY takes only one slot in each payload
-            arguments = [sealed(b"".join(arguments))] if self._applies else list(map(sealed, arguments))
+            arguments = [sealed(b"".join(arguments))] if self._target_applies_writes else list(map(sealed, arguments))
         return [*SYNCSLOTS, *request.head, *arguments]
 
     def _queue(self, head: tuple[bytes, ...], *arguments: bytes, items: int = 1) -> int:
@@ -159,7 +160,7 @@ class OutgoingSlots:
 
     def _begin_step(self) -> None:
         self._ctx.replication.propagation.flush(together=False)  # no write that a copy contains may follow it
-        self._linked.clear()
+        self._changed_along_with.clear()
         if self._requests:
             self._requests[-1].items = REQUEST_ITEMS  # a scan can return a key again, but one payload must not
         self._step_bytes = self._step_items = 0
@@ -238,21 +239,25 @@ class OutgoingSlots:
         if ctx.command.is_write and not is_replayable(ctx, ctx.command):
             self._outdate([place])
         for other in linked_keys(database.values[key_slot(key)].outline(key)):
-            self._linked.setdefault((database.index, other), set()).add(place)
+            self._changed_along_with.setdefault((database.index, other), set()).add(place)
 
     def note_write(self, database: Database, words: list[bytes]) -> None:
-        """A write is being propagated."""
-        if words[0] in self._simple and (place := (database.index, words[1])) not in self._linked:
+        """A write is being propagated. The target gets the write itself if it can apply it and has all its keys as they
+        were before. Otherwise it gets those keys again."""
+        if (
+            words[0] in self._single_key_commands
+            and (place := (database.index, words[1])) not in self._changed_along_with
+        ):
             if self._states[key_slot(words[1])] == _NOT_COPIED:
                 return
-            if self._applies and self._is_current(place):
+            if self._target_applies_writes and self._is_current(place):
                 self._queue_write(database.index, words)
                 return
         command = command_of(self._ctx, words)
         if command is None:
             return
         if command.simple_range and command.first == command.last == 1 and is_replayable(self._ctx, command):
-            self._simple.add(words[0])
+            self._single_key_commands.add(words[0])
         if width := _SEPARABLE.get(command.name):
             for at in range(1, len(words), width):
                 self._follow(database.index, command, [words[0], *words[at : at + width]])
@@ -261,17 +266,22 @@ class OutgoingSlots:
 
     def _follow(self, index: int, command: Command, words: list[bytes]) -> None:
         named = [(index, words[at]) for at in command.key_positions(words)]
-        linked = [other for place in named for other in self._linked.get(place, ())] if self._linked else []
+        linked = (
+            [other for place in named for other in self._changed_along_with.get(place, ())]
+            if self._changed_along_with
+            else []
+        )
         places = named + linked
         replayable = is_replayable(self._ctx, command)
-        if places and self._applies and replayable and all(map(self._is_current, places)):
+        can_be_sent = replayable and self._target_applies_writes
+        if places and can_be_sent and all(map(self._is_current, places)):
             self._queue_write(index, words)
             return
         if not any(self._states[key_slot(key)] for _, key in places):
             return
         if command.find_keys is None or not replayable:  # ``find_keys`` does not tell which keys are only read
             named = [(index, words[at]) for at, use in command.keys_with_use(words) if KeyUse.RO not in use]
-        self._outdate(named + linked, together=self._applies and replayable)
+        self._outdate(named + linked, together=can_be_sent)
 
     def _queue_write(self, index: int, words: list[bytes]) -> None:
         self.write_bytes += self._queue((b"APPLY", b"%d" % index), self._packer.pack(words))

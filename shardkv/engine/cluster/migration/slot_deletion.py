@@ -18,7 +18,7 @@ def drop_slots(ctx: Context, slots: Sequence[int], most: int = maxsize) -> int:
 
     def drop() -> None:
         nonlocal left
-        ctx.effects = []
+        ctx.propagate_nothing()
         for slot in slots:
             if left and ctx.db.holds(slot):
                 keys = list(islice(ctx.db.values[slot], left))

@@ -15,7 +15,7 @@ import msgpack
 from ....errors import FAULTS, ReplyError
 from ....keyspace.slots import key_slot
 from ....resp.replies import Encoded
-from ....state.call import restore_call, save_call
+from ....state.call import save_call
 from ....state.faults import log_fault
 from ....state.ports import Peers
 from ....state.scripting.running import Journal
@@ -175,7 +175,7 @@ class Machine:
         finally:
             self._is_working = False
             locks.publish()
-            restore_call(ctx, saved)
+            ctx.restore(saved)
             ctx.client = client
 
     def start(self, steps: Waits[object]) -> None:

@@ -94,7 +94,8 @@ class Steps:
         ctx, session = self._ctx, self._session
         try:
             ctx.db = session.db = ctx.keys.databases.open(index)
-            ctx.dirty, ctx.effects, session.resp3 = 0, None, resp3
+            session.resp3 = resp3
+            ctx.begin_nested()
             if name == INPUT:
                 return bytes(data)
             if name == EXPORT:

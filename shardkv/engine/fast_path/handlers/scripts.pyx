@@ -87,9 +87,9 @@ cdef OptionalIntField RUN_SLOT = optional_int_field(Running, b"slot", b"int | No
 cdef BoolField RUN_STARVED = bool_field(Running, b"starved", b"bool")
 cdef BoolField RUN_KILLED = bool_field(Running, b"killed", b"bool")
 cdef ObjectField RUN_LIBRARY = object_field(Running, b"library", b"Library | None")
-cdef BoolField RUN_PATIENT = bool_field(Running, b"patient", b"bool")
+cdef BoolField RUN_NO_TIME_LIMIT = bool_field(Running, b"no_time_limit", b"bool")
 cdef OptionalListField RUN_JOURNAL = optional_list_field(Running, b"journal", b"Journal | None")
-cdef BoolField RUN_STRAYED = bool_field(Running, b"strayed", b"bool")
+cdef BoolField RUN_NEEDS_TRANSACTION = bool_field(Running, b"needs_transaction", b"bool")
 cdef StrField SCRIPT_NAME = str_field(Script, b"name", b"str")
 cdef BytesField FUNCTION_NAME = bytes_field(Function, b"name", b"bytes")
 
@@ -263,7 +263,7 @@ cdef class Launcher:
             self.fast_path.propagation.restore_audience()
             if field_int_object(field_get(<PyObject *>ctx, DB), INDEX) is not selected:
                 ctx.db = session.db = ctx.database(selected)
-        if keeps_to_slot and run.strayed:
+        if keeps_to_slot and run.needs_transaction:
             self.fast_path.called_python = True
             return self.scripts.hand_over(ctx, script, run)
         return self.scripts.encoded_reply(ctx, reply) if type(reply) is tuple else reply
@@ -335,9 +335,9 @@ cdef class Launcher:
         field_set_bool(<PyObject *>run, RUN_STARVED, starved)
         field_set_bool(<PyObject *>run, RUN_KILLED, False)
         field_set(<PyObject *>run, RUN_LIBRARY, None)
-        field_set_bool(<PyObject *>run, RUN_PATIENT, False)
+        field_set_bool(<PyObject *>run, RUN_NO_TIME_LIMIT, False)
         field_set_optional_list(<PyObject *>run, RUN_JOURNAL, journal)
-        field_set_bool(<PyObject *>run, RUN_STRAYED, False)
+        field_set_bool(<PyObject *>run, RUN_NEEDS_TRANSACTION, False)
         self.calls.running, self.calls.interpreter = run, self.sandbox
         self.api.resp3 = False
         self.nested.begin(run, direct, read_only, starved)
