@@ -89,7 +89,7 @@ browser: setup
 ##: quality
 
 .PHONY: check
-check: setup ## formatting, lint, types, layers, repository rules
+check: setup ## formatting, lint, types, layers, repository rules, the manual's site
 	@$(MAKE) --no-print-directory -j 2 types repository
 
 .PHONY: types
@@ -250,6 +250,17 @@ docs: setup ## write the generated references: commands, options, metrics, admin
 	  write commands.md shardkv.engine.reference; write options.md shardkv.engine.reference options; \
 	  write redis.conf shardkv.engine.reference conf; write metrics.md shardkv_node.metrics.reference; \
 	  write admin.md shardkv_cli.reference
+
+# Mermaid draws the diagrams in the reader's browser.
+$(VENV)/mermaid.min.js: | $(VENV)/.created
+	@command -v npm >/dev/null || { echo "the diagrams need Mermaid, which npm downloads (Debian package: npm)" >&2; exit 1; }
+	@cd $(VENV) && tar -xzf "$$(npm pack --silent mermaid@11)" --strip-components 2 package/dist/mermaid.min.js && rm mermaid-*.tgz
+
+.PHONY: site
+site: $(VENV)/.group-test $(VENV)/mermaid.min.js ## build the manual as a site with search, into build/site (needs npm)
+	@NO_MKDOCS_2_WARNING=1 $(BIN)/python -m mkdocs build --quiet
+	@cp $(VENV)/mermaid.min.js build/site
+	@echo "To read it, run: python3 -m http.server --bind 127.0.0.1 --directory build/site"
 
 .PHONY: cluster
 cluster: install ## start a local cluster: three primaries, three replicas, ports 7000 to 7005

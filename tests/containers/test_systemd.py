@@ -18,11 +18,11 @@ import pytest
 from tests.containers.hosts import UNIT, Host
 from tests.containers.tools import PATIENCE
 from tests.support.certificates import Authority
-from tests.support.launched import INSTALL
+from tests.support.launched import CREATE_THREE_SHARDS, INSTALL
 from tests.support.manual import blocks
 from tests.support.namespaces import Network
 from tests.support.processes import wait_for
-from tests.support.production import APP, CREATE, CREATE_ONE_SHARD, HEADING, PAGE
+from tests.support.production import APP, CREATE, HEADING, PAGE
 from tests.support.wire import Client
 
 SIDES: Final = ("left", "right", "third")
@@ -141,7 +141,9 @@ def test_three_hosts_with_a_gigabyte_restart_in_turn_under_writes(network: Netwo
     tls = authority.client()
     tls.check_hostname = False  # as redis-cli
     hosts = [Host(network, side, tmp_path) for side in SIDES]
-    commands = re.sub(r"10\.0\.0\.(\d)", lambda found: hosts[int(found[1]) - 1].address, CREATE_ONE_SHARD)
+    commands = re.sub(
+        r"10\.0\.0\.(\d)", lambda found: hosts[int(found[1]) - 1].address, CREATE.partition("redis-cli")[0]
+    )
     *settings, create, add_user, check = commands.splitlines()
 
     def admin(command: str) -> str:
@@ -206,10 +208,16 @@ def test_three_launchers_keep_every_write_through_restarts_a_crash_and_a_reboot(
     tls.check_hostname = False  # as redis-cli
     hosts = [Host(network, side, tmp_path) for side in SIDES]
     addresses = [host.address for host in hosts]
-    commands = CREATE.replace("10.0.0.{1,2,3}", "{" + ",".join(addresses) + "}").replace("10.0.0.1", addresses[0])
+    commands = CREATE_THREE_SHARDS.replace("10.0.0.{1,2,3}", "{" + ",".join(addresses) + "}").replace(
+        "10.0.0.1", addresses[0]
+    )
     *settings, create, add_user, loop, _ = commands.splitlines()
     check = loop.removeprefix("until ").partition(";")[0]
-    install = ["cd /source", "cp -r /srv/files /etc/shardkv", *INSTALL.splitlines()[1:]]
+    install = [
+        "cd /source",
+        "cp -r /srv/files /etc/shardkv",
+        *INSTALL.replace("--nodes 1", "--nodes 3").splitlines()[1:],
+    ]
 
     def admin(command: str) -> str:
         return hosts[0].shell("\n".join(["cd /etc/shardkv", *settings, command]))

@@ -35,5 +35,5 @@ def test_a_term_is_linked_or_defined_at_its_first_use(page):
 
 @pytest.mark.parametrize(("column", "values"), [("phase", Phase), ("code", ReasonCode)])
 def test_the_manual_lists_each_value_of_an_info_field(column, values):
-    table = PAGES["durability.md"].partition(f"| {column} | meaning |")[2].partition("\n\n")[0]
+    table = PAGES["monitoring.md"].partition(f"| {column} | meaning |")[2].partition("\n\n")[0]
     assert re.findall(r"^\| `(.*?)` \|", table, re.MULTILINE) == [each.value for each in values if each.value]

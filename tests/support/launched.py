@@ -1,6 +1,6 @@
-"""The three shards on three hosts of docs/deploying.md: one launcher on each host, in the production configuration.
+"""The three shards on three hosts of docs/growing.md: one launcher on each host, in the production configuration.
 
-The commands are the page's own. Only addresses, ports, paths and passwords are replaced.
+The commands are the manual's own. Only addresses, ports, paths and passwords are replaced.
 """
 
 from __future__ import annotations
@@ -30,7 +30,12 @@ from .processes import wait_for
 from .production import CREATE, PAGE, TLS, configuration
 from .wire import Client
 
-INSTALL, LAUNCH = blocks(PAGE, "text", "## Starting the nodes")[:2]
+GROWING: Final = "docs/growing.md"
+INSTALL: Final = blocks(PAGE, "text", "## Starting the nodes")[0]
+LAUNCH: Final = blocks(GROWING, "text", "## From one shard to three")[0]
+CREATE_THREE_SHARDS: Final = re.sub(
+    "(?m)^shardkv-admin create-cluster .*\n", blocks(GROWING, "text", "## Starting with three shards")[0], CREATE
+)
 EXPORTS: Final = "".join(re.findall(r"^export .*\n", CREATE, re.MULTILINE))
 _BIN: Final = Path(sys.executable).parent
 
@@ -137,6 +142,7 @@ class Launched:
     def localized(self, code: str) -> str:
         """A block of the page for this cluster. The hosts' addresses must end in 1, 2, 3 and so on."""
         meanings = {"10.0.0.": self.hosts[0].ip[:-1], "7000": self.port, "7002": self.port + self.replicas}
+        meanings |= {"7001": self.port + 1, "6379": self.port + self.most_nodes}
         meanings |= {"change-me": self.password, "--replicas 2": f"--replicas {self.replicas}"}
         return re.sub("|".join(map(re.escape, meanings)), lambda found: str(meanings[found[0]]), code)
 
@@ -145,7 +151,7 @@ class Launched:
         return self.run("bash", "-ec", self.localized(EXPORTS + code), answers="y\n")
 
     def create(self) -> str:
-        return self.follow(CREATE)
+        return self.follow(CREATE if len(self.hosts[0].nodes) == 1 else CREATE_THREE_SHARDS)
 
     def follow_certificates(self) -> None:
         """Replace the certificates with those of the page."""

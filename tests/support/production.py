@@ -36,10 +36,6 @@ from .wire_replies import Reply
 PAGE: Final = "docs/deploying.md"
 HEADING: Final = "## The configuration"
 CREATE: Final = blocks(PAGE, "text", "## Creating the cluster")[0]
-#: The same commands of shardkv-admin, for one node on each host.
-CREATE_ONE_SHARD: Final = CREATE.partition("redis-cli")[0].replace(
-    "10.0.0.{1,2,3}:{7000..7002}", "10.0.0.1:7000 10.0.0.2:7000 10.0.0.3:7000"
-)
 #: The options of TLS, which redis-cli and shardkv-admin both understand.
 TLS: Final = re.findall(r"^redis-cli (.*) -c ", CREATE, re.MULTILINE)[0].split()
 #: The name and password of the application's user.
@@ -146,7 +142,7 @@ class Production:
         shutil.rmtree(self.folder, ignore_errors=True)
 
     def form(self) -> None:
-        self.follow(CREATE_ONE_SHARD)
+        self.follow(CREATE)
 
     def add_host(self, number: int | None = None, port: int = 7000) -> Host:
         """A further node, which is not started yet: the manual's 10.0.0.NUMBER:PORT."""

@@ -20,7 +20,7 @@ from shardkv_cli.survey.asking import read_linked
 
 from tests.projects.clients.libraries import LIBRARIES
 from tests.support.forks import run_admin
-from tests.support.launched import LAUNCH, Launched
+from tests.support.launched import GROWING, LAUNCH, Launched
 from tests.support.manual import ROOT, blocks
 from tests.support.ports import free_port
 from tests.support.processes import wait_for
@@ -30,10 +30,10 @@ from tests.wire.admin.test_voters import place
 pytestmark = pytest.mark.wire
 
 
-def add_host(cluster, ip):
+def add_host(cluster, ip, nodes=3):
     # A machine that runs tests may be too busy for the manual's node timeout.
     return cluster.add_host(
-        ip, f"bind {ip}\nbind-source-addr {ip}\ncluster-node-timeout 4000\nrepl-diskless-sync-delay 0\n"
+        ip, f"bind {ip}\nbind-source-addr {ip}\ncluster-node-timeout 4000\nrepl-diskless-sync-delay 0\n", nodes=nodes
     )
 
 
@@ -74,6 +74,27 @@ def test_the_commands_of_the_manual_give_three_shards_with_a_copy_and_a_voter_on
 
 
 @pytest.mark.extended
+def test_the_commands_of_the_manual_give_one_shard_that_grows_to_three(tmp_path):
+    with Launched(tmp_path) as cluster:
+        hosts = [add_host(cluster, f"127.0.0.{number}", nodes=1) for number in (1, 2, 3)]
+        cluster.follow_certificates()
+        cluster.start(*hosts)
+        assert cluster.create().endswith("all 3 nodes agree. OK")
+        assert "may need 8,804 MB" in hosts[0].output
+        application = cluster.localized(*blocks(PAGE, "python"))
+        assert cluster.run(sys.executable, "-c", application) == "b'hello'"
+        cluster.follow(blocks(PAGE, "text", "## Alerts")[0])
+        for host in hosts:
+            host.stop()
+            host.nodes = [f"{host.ip}:{cluster.port + number}" for number in range(3)]
+            cluster.start(host)
+            cluster.wait_until_healthy()
+        cluster.follow(blocks(GROWING, "text", "## From one shard to three")[1])
+        assert [len(shard) for shard in cluster.shards()] == [3, 3, 3]
+        assert cluster.run(sys.executable, "-c", application) == "b'hello'"
+
+
+@pytest.mark.extended
 def test_the_clients_of_the_manual_connect_and_its_fourth_host_comes_and_goes(cluster):
     def assert_spread_over(hosts):
         assert "warning" not in cluster.wait_until_healthy()
@@ -82,8 +103,8 @@ def test_the_clients_of_the_manual_connect_and_its_fourth_host_comes_and_goes(cl
         assert cluster.run(sys.executable, "-c", python) == "b'hello'"
         assert_endpoints_serve(cluster, hosts)
 
-    python, javascript = (cluster.localized(*blocks(PAGE, kind)) for kind in ("python", "js"))
-    add, remove = blocks(PAGE, "text", "## Adding and removing a host")
+    python, javascript = (cluster.localized(*blocks("docs/clients.md", kind)) for kind in ("python", "js"))
+    add, remove = blocks(GROWING, "text", "## Adding and removing a host")
     modules = LIBRARIES["ioredis"](Path(sys.prefix)).environment["NODE_PATH"]
     cluster.create()
     assert cluster.run("env", f"NODE_PATH={modules}", "node", "--no-warnings", "-e", javascript) == "hello"

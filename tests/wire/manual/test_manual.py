@@ -26,10 +26,10 @@ PORTS = re.compile(r"\b700(\d)\b")
 
 
 #: Most pages start a cluster, which takes seconds.
-MARKS = {"README.md": ()}
+MARKS = {"docs/using.md": ()}
 SHELL_PAGES = [pytest.param(page, marks=MARKS.get(page, pytest.mark.extended)) for page in PAGES if blocks(page, "sh")]
-#: The client of deploying.md needs that page's cluster, so test_launched_hosts.py runs it.
-PYTHON_PAGES = [page for page in PAGES if page != "docs/deploying.md"]
+#: The clients of two pages need the cluster of deploying.md, so test_launched_hosts.py runs them.
+PYTHON_PAGES = [page for page in PAGES if page not in ("docs/deploying.md", "docs/clients.md")]
 
 
 def run(words: list[str], code: str, folder: Path) -> str:
@@ -97,9 +97,7 @@ def anchors(page: Path) -> set[str]:
     return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
-@pytest.mark.parametrize(
-    "page", [*PAGES, "tests/bench/README.md", "tests/bench/figures.md", "tests/types/search/README.md"]
-)
+@pytest.mark.parametrize("page", [*PAGES, "tests/bench/README.md", "tests/types/search/README.md"])
 def test_links_lead_to_a_file_and_its_heading(page: str) -> None:
     broken = []
     for path, fragment in re.findall(r"\]\(([^)#:]*)(?:#([^)]+))?\)", (ROOT / page).read_text()):

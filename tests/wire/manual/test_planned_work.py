@@ -11,7 +11,7 @@ import pytest
 
 from shardkv.state.replication.departure import QUIET_MS
 from tests.released.released import V0_10, source
-from tests.support.launched import LaunchedHost
+from tests.support.launched import GROWING, LaunchedHost
 from tests.support.manual import blocks
 from tests.support.processes import wait_for
 from tests.support.production import PAGE
@@ -21,7 +21,8 @@ from tests.wire.manual.periodic_client import Unreachable
 
 pytestmark = pytest.mark.wire
 
-_, CHECK, SPREAD = blocks(PAGE, "text", "## Upgrading to a new version")[:3]
+CHECK = blocks(PAGE, "text", "## Upgrading to a new version")[1]
+SPREAD = blocks(GROWING, "text", "## Spreading the primaries")[0]
 ADD_PASSWORD, _, DROP_PASSWORD = blocks("docs/security.md", "text", "**A password.**")[0].splitlines()
 #: The seconds between two readings of the slot map by Redisson.
 PERIOD = 5

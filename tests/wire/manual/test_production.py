@@ -168,7 +168,7 @@ def test_one_shard_grows_into_three():
             for number in (1, 2, 3):
                 cluster.add_host(number, port).start()
         added = {"10.0.0.{1,2,3}:{7001,7002}": " ".join(host.place for host in cluster.hosts[3:])}
-        cluster.follow("\n".join(steps("docs/operating.md", "## From one shard to three")), added)
+        cluster.follow(blocks("docs/growing.md", "text", "## From one shard to three")[1], added)
         report = cluster.wait_until_healthy()
         assert "3 primaries with 2 replica(s) each" in report
         assert "warning" not in report
