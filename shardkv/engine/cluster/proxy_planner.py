@@ -143,7 +143,9 @@ class Planner:
 
     def _split(self, session: Session, command: Command, words: list[bytes], keys: list[bytes]) -> Plan:
         if command.reach is Reach.EACH_KEY:
-            return divided(divide(command, words), repeatable=not command.is_write)
+            if not (division := divide(command, words)).parts:
+                raise command.arity_error()
+            return divided(division, repeatable=not command.is_write)
         deadline_of(self._ctx, words[-1])  # validated here, because it is not forwarded
         timeout = Timeout(command.name, words, self._ctx.time.stopwatch)
         return first_of(command.name.removeprefix("b").upper().encode(), keys, timeout, _nothing(session))

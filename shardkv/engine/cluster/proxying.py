@@ -167,7 +167,7 @@ class Proxying:
         except ReplyError as error:
             refusal = error
         if plan is None:
-            done(encode(refusal or _CROSS_SLOT, session.resp3))
+            done(ctx.statistics.stats.count_if_error(encode(refusal or _CROSS_SLOT, session.resp3)))
         else:
             self.forwarder.carry(session, plan, done)
 
@@ -400,7 +400,7 @@ class Proxying:
         try:
             return Encoded(encode(self._ctx.clients.transactions.execute(session), session.resp3))
         except ReplyError as error:
-            return Encoded(encode(error, session.resp3))
+            return Encoded(self._ctx.statistics.stats.count_if_error(encode(error, session.resp3)))
 
     def _plan_of_exec(self, session: Session, queue: list[Queued]) -> Plan | ReplyError:
         """End MULTI, and return the plan that forwards it, or why there is none."""

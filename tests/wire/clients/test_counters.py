@@ -43,9 +43,10 @@ def test_the_errors_of_scripts_across_shards_are_counted_once():
     with Cluster(shards=3, replicas=0, single_endpoint=True) as cluster:
         nodes = [Client(node.host, node.port) for node in cluster.nodes]
         with nodes[0], nodes[1], nodes[2]:
-            for script in scripts:
+            others = ("EVALSHA " + 40 * "0" + " 2 a b", "EVAL syntax( 2 a b", "FCALL missing 2 a b", "MSET a b c")
+            for request in (*(("EVAL", script, 2, "a", "b") for script in scripts), *map(str.split, others)):
                 before = sum(field(node, "total_error_replies") for node in nodes)
-                reply = nodes[0]("EVAL", script, 2, "a", "b")
+                reply = nodes[0](*request)
                 assert isinstance(reply, Refusal)
-                assert reply.code in ("ERR", "REFUSED")
-                assert sum(field(node, "total_error_replies") for node in nodes) == before + 1, script
+                assert reply.code in ("ERR", "REFUSED", "NOSCRIPT")
+                assert sum(field(node, "total_error_replies") for node in nodes) == before + 1, request

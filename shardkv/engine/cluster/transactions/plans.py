@@ -116,6 +116,8 @@ def round_trip_of(transaction: Transaction, call: Call) -> RoundTrip | None:
     if call.command.reach is not Reach.EACH_KEY:
         return None
     division = divide(call.command, call.words, places.__getitem__)
+    if not division.parts:  # No shard makes the error about its arguments.
+        transaction.host.ctx.statistics.stats.count_error("ERR")
     return RoundTrip([(anchor, call.make_step(words)) for anchor, words in division.parts], division.join)
 
 

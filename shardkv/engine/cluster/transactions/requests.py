@@ -45,7 +45,7 @@ def request_of(
             try:
                 source = Source(*ctx.scripts.source_of(command, words))
             except ReplyError as error:
-                reply_sources.append(encode(error, session.resp3))
+                reply_sources.append(ctx.statistics.stats.count_if_error(encode(error, session.resp3)))
                 continue
         elif not command.keys:
             if not is_for_all_shards(command):
