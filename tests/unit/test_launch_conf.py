@@ -70,10 +70,20 @@ def test_a_changed_line_of_the_launcher_is_kept(tmp_path: Path) -> None:
     assert edited(tmp_path, lambda text: text.replace("node.log", "mine.log")) == [("logfile", "mine.log"), *GIVEN]
 
 
-def test_the_password_of_up_is_kept_only_if_it_may_have_been_given(tmp_path: Path) -> None:
-    own = f"{OWN}requirepass secret\n"
-    assert edited(tmp_path, EDITS["trailing spaces"], own) == GIVEN
-    assert edited(tmp_path, without_comments, own) == [("requirepass", "secret"), *GIVEN]
+@pytest.mark.parametrize("edit", ["trailing spaces", "no comments"])
+def test_the_password_of_up_is_not_kept(tmp_path: Path, edit: str) -> None:
+    assert edited(tmp_path, EDITS[edit], f"{OWN}requirepass secret\nmasterauth secret\n") == GIVEN
+
+
+@pytest.mark.parametrize("path", ["extra.conf", "/etc/extra.conf"])
+def test_an_include_at_the_top_does_not_replace_the_configuration_file(tmp_path: Path, path: str) -> None:
+    assert edited(tmp_path, lambda text: f"include {path}\n{text}") == [("include", path), *GIVEN]
+
+
+def test_a_line_that_could_be_the_launchers_own_is_named_when_it_is_dropped(tmp_path: Path) -> None:
+    assert edited(tmp_path, lambda text: text.replace("# The options", "bind 127.0.0.1\n# The options")) == GIVEN
+    assert write_launch_conf(tmp_path, FILE, 7000, OWN, []) == ["bind"]
+    assert write_launch_conf(tmp_path, FILE, 7000, OWN, []) == []
 
 
 def test_a_bad_port_is_reported_with_its_line(tmp_path: Path) -> None:

@@ -105,7 +105,12 @@ def prepare(plan: LaunchPlan, lines: str = "", options: Sequence[str] | None = N
         if "cluster-seeds" not in plan.given:
             own["cluster-seeds"] = " ".join(node.seed for node in plan.nodes)  # in case this host's addresses change
         lines = "".join(f"{name} {value}\n" for name, value in own.items()) + lines
-        write_launch_conf(plan.folder, plan.file, plan.port, lines, plan.options if options is None else options)
+        given = plan.options if options is None else options
+        if names := ", ".join(write_launch_conf(plan.folder, plan.file, plan.port, lines, given)):
+            advice = "To set such an option yourself, put it at the end of that file"
+            show(
+                f"This launch drops or changes these lines of {plan.folder / LAUNCH_CONF}: {names}. {advice}.", err=True
+            )
         write_node_confs([node.home for node in plan.nodes], lines, plan.given, local=plan.local)
     except OSError as error:
         raise Failure(f"{error.filename or plan.folder}: {error.strerror}") from None

@@ -1,8 +1,9 @@
 """The text of launch.conf, which each launch writes anew and which people edit.
 
 It has three parts, with a comment between each two: the configuration file and the first port, the lines that hold for
-one launch, and the options that were given. An option that somebody has added counts as given wherever it stands, and
-the comments may be changed or gone.
+one launch, and the options that were given. The comments may be changed or gone. An option that somebody has added
+counts as given, unless it stands among the lines for one launch and could be one of them. The next launch then says
+that it drops that line.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ import glob
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from itertools import takewhile
 from pathlib import Path
 from typing import Final
 
@@ -29,9 +31,16 @@ _OWN_LINES: Final = (
     ("supervised", "no"),
     ("pidfile", ""),
 )
-_OWN_NAMES: Final = ("cluster-auth-secret-file", "cluster-seeds")
-#: ``up`` writes these for its flags. They can also be given, so only their place tells.
-_NAMES_OF_UP: Final = ("bind", "cluster-announce-ip", "cluster-slot-stats-enabled", "requirepass", "masterauth")
+#: These can also be given, so only their place tells. All but the first two are for the flags of ``up``.
+_OWN_NAMES: Final = (
+    "cluster-auth-secret-file",
+    "cluster-seeds",
+    "bind",
+    "cluster-announce-ip",
+    "cluster-slot-stats-enabled",
+    "requirepass",
+    "masterauth",
+)
 
 
 @dataclass(slots=True)
@@ -41,6 +50,7 @@ class Kept:
     file: Path | None = None
     port: int | None = None
     options: list[Line] = field(default_factory=list)
+    own_lines: list[Line] = field(default_factory=list)  #: The next launch writes its own in their place.
 
 
 def render(file: Path | None, port: int | None, lines: str, options: Sequence[str]) -> str:
@@ -58,16 +68,19 @@ def parse(text: str, source: str) -> Kept:
     own_from = next((line.number for line in lines if _words(line) == _OWN_LINES[0]), 0)
     own_from = next((number for number, line in written if _is_comment(line, _KEPT_ABOVE)), own_from)
     given_from = next((number for number, line in written if _is_comment(line, _GIVEN)), 0)
+    given_from = given_from or _end_of_own_lines([line for line in lines if line.number >= own_from > 0])
+    includes = [line for line in lines if line.number < own_from and _words(line)[0] == "include" and line.words[1:]]
+    # A launch writes an absolute path, and people add their own includes at the top.
+    include = max(includes, key=lambda line: (Path(line.words[1]).is_absolute(), line.number), default=None)
     kept = Kept()
     for line in lines:
-        name, *values = _words(line)
-        if 0 < given_from < line.number:
-            kept.options.append(line)
-        elif line.number < own_from and name == "include" and len(values) == 1 and kept.file is None:
+        if line is include:
             kept.file = Path(re.sub(r"\[([*?[])\]", r"\1", line.words[1]))  # undoes glob.escape
-        elif line.number < own_from and name == "port":
+        elif line.number < own_from and _words(line)[0] == "port":
             kept.port = _port_in(line)
-        elif line.number < own_from or not _is_own(line, lines, is_above_given=bool(given_from)):
+        elif own_from <= line.number < given_from and _may_be_own(line):
+            kept.own_lines.append(line)
+        else:
             kept.options.append(line)
     return kept
 
@@ -81,14 +94,13 @@ def _is_comment(written: str, comment: str) -> bool:
     return re.findall(r"\w+", written.lower()) == re.findall(r"\w+", comment.lower())
 
 
-def _is_own(line: Line, lines: Sequence[Line], *, is_above_given: bool) -> bool:
-    """Whether a launch has written a line for itself. Without the comment before the given options, a line that could
-    be either is taken as given."""
-    name = line.words[0].lower()
-    if is_above_given and name in (*_OWN_NAMES, *_NAMES_OF_UP):
-        return True
-    is_first = line is next(other for other in lines if other.words[0].lower() == name)
-    return _words(line) in _OWN_LINES or (name in _OWN_NAMES and is_first)
+def _may_be_own(line: Line) -> bool:
+    return _words(line) in _OWN_LINES or _words(line)[0] in _OWN_NAMES
+
+
+def _end_of_own_lines(lines: Sequence[Line]) -> int:
+    """The number of the line after those that a launch may have written for itself, if no comment says so."""
+    return max((line.number + 1 for line in takewhile(_may_be_own, lines)), default=0)
 
 
 def _port_in(line: Line) -> int:

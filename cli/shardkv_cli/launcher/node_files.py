@@ -50,10 +50,17 @@ _IN_THE_WAY: Final = {
 }
 
 
-def write_launch_conf(folder: Path, file: Path | None, port: int | None, lines: str, options: Sequence[str]) -> None:
-    """See ``launch_conf.render``. Raises OSError."""
+def write_launch_conf(
+    folder: Path, file: Path | None, port: int | None, lines: str, options: Sequence[str]
+) -> list[str]:
+    """See ``launch_conf.render``. Returns the names of the last launch's own lines that are dropped or changed, because
+    somebody may have added or edited them. Raises OSError, ValueError and ConfigFault."""
+    before = _kept(folder).own_lines
     write_atomically(folder / LAUNCH_CONF, to_bytes(launch_conf.render(file, port, lines, options)), PRIVATE)
     (folder / _OPTIONS_FILE).unlink(missing_ok=True)
+    after = _kept(folder)
+    remaining = {line.words for line in (*after.own_lines, *after.options)}
+    return [line.words[0] for line in before if line.words not in remaining]
 
 
 def write_node_confs(homes: Sequence[Path], lines: str, given: Collection[str], *, local: bool) -> None:
