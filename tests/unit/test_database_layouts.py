@@ -72,6 +72,14 @@ def test_small_databases_fit_under_a_small_limit_and_are_evicted_from(policy: st
         database.check()
 
 
+def test_the_requests_of_a_pipeline_count_for_the_database_that_gets_them() -> None:
+    kv = FastPathClient()
+    kv.pipeline(["SELECT", 1], ["SELECT", 2], ["SELECT", 1])
+    kv.pipeline(*100 * [["GET", "k"]], ["SELECT", 2])
+    _, first, second = (each.requests for each in kv.engine.keys.databases.opened)
+    assert (first >= 100, second < 5) == (True, True)
+
+
 def test_a_database_answers_the_same_while_its_layout_changes(seed: int) -> None:
     rng, dense, changing = Random(seed), EngineClient(), FastPathClient()
     changing("SELECT", 5)

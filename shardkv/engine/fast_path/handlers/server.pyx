@@ -3,14 +3,15 @@
 from cpython.object cimport PyObject
 from libc.string cimport strlen
 
+from ....keyspace.database import Database
 from ....resp.sizes import request_size
 from ....state.call import Call
 from ....state.clients.client_info import client_line, flags_of
 from ....state.session import FEW_NAMES_BYTES, SESSION_BYTES, Session
 from ....values.fields cimport (
     BoolField, BytesField, DictField, IntField, ListField, ObjectField, OptionalListField, StrField, bool_field,
-    borrow_optional_list, bytes_field, dict_field, field_bool, field_bytes, field_dict_size, field_get, field_int,
-    field_list, field_set, field_str, int_field, list_field, object_field, optional_list_field, str_field,
+    borrow_optional_list, bytes_field, dict_field, field_add, field_bool, field_bytes, field_dict_size, field_get,
+    field_int, field_list, field_set, field_str, int_field, list_field, object_field, optional_list_field, str_field,
 )
 from ..borrowed cimport Py_None
 from ..core cimport CommandEntry, FastPath
@@ -82,6 +83,7 @@ cdef IntField[SIZE_FIELDS] SIZES = [
 cdef long BARE_SESSION = SESSION_BYTES, FEW_NAMES = FEW_NAMES_BYTES
 cdef ObjectField BLOCKED = object_field(Session, b"blocked", b"Blocked | None")
 cdef ObjectField DB = object_field(Session, b"db", b"Database")
+cdef IntField DB_REQUESTS = int_field(Database, b"requests", b"int")
 cdef ObjectField CALL_DB = object_field(Call, b"db", b"Database")
 cdef BoolField IN_SCRIPT = bool_field(Call, b"in_script", b"bool")
 
@@ -112,6 +114,9 @@ cdef int select(FastPath fast_path, Request *request) except -1:
         return FALLBACK
     if index and (fast_path.clustered or fast_path.whole) and not fast_path.applying_stream:
         return FALLBACK
+    if fast_path.turns != NULL:  # The requests so far will be counted for the new database, but were for the old one.
+        field_add(field_get(fast_path.session, DB), DB_REQUESTS, fast_path.turns[fast_path.current].answered)
+        field_add(<PyObject *>databases[index], DB_REQUESTS, -fast_path.turns[fast_path.current].answered)
     field_set(fast_path.session, DB, databases[index])
     field_set(<PyObject *>fast_path.context, CALL_DB, databases[index])
     fast_path.stale = True
