@@ -2,8 +2,8 @@
 
 It is the sum of the keys with their tables, which are counted as they change (``keyspace/table/tally_pure.py``), of
 deleted values that are not freed yet, and of what lies beside them: buffers, the backlog, schedules, scripts, indexes
-and the keys that clients cache. Those are added up here, periodically. So the peak of the keys is exact,
-and that of the rest is sampled.
+and the keys that clients cache. Those are added up here, periodically. The peak of those is sampled. So is that of
+a value which only Python can weigh, while it stays at its key. The peak of the other keys is exact.
 """
 
 from __future__ import annotations
