@@ -131,3 +131,16 @@ def test_a_replaced_primary_stays_in_its_shard_and_an_empty_one_has_its_own() ->
     shards = shards_reply(view, SEEN, Settings())
     assert [[node[b"id"][:1] for node in shard[b"nodes"]] for shard in shards] == [[b"a", b"c"], [b"b", b"d"], [b"e"]]
     assert [node[b"health"] for node in shards[1][b"nodes"]] == [b"online", b"fail"]
+
+
+@pytest.mark.parametrize("keeps_last", [False, True])
+def test_slots_list_the_former_primary_as_a_replica_just_after_a_failover(keeps_last: bool) -> None:
+    """phpredis crashes at the next failover if it has read a map in which the shard has no replica."""
+
+    def second_shard(view: ClusterView) -> list[bytes]:
+        return [node[2][:1] for node in slots_reply(view, SEEN, Settings(), keeps_last=keeps_last)[1][2:]]
+
+    replaced, empty = Node("d" * 40, shard_id=B), Node("e" * 40, shard_id="e" * 40)
+    view = a_view().amend(B, shard_id=B).with_nodes([replaced, empty])
+    assert second_shard(view) == [b"b", b"d"]
+    assert second_shard(view.flag(replaced.id, on=FAIL)) == [b"b"]

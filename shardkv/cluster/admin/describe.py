@@ -141,18 +141,21 @@ def former_slots_reply(view: ClusterView, settings: Settings, tls: bool) -> list
 def listed_replicas(view: ClusterView, seen: Seen, *, keeps_last: bool = False) -> list[tuple[NodeId, Node]]:
     """The replicas that CLUSTER SLOTS lists, each after its primary's ID.
 
-    Those that have failed, are loading, have no data or are stopping are left out: clients would send reads there. With
-    ``keeps_last``, a shard that would have no replica keeps one stopping node, as it would with Redis. That may be its
-    former primary, which has not begun to replicate yet.
+    Those that have failed, are loading, have no data or are stopping are left out: clients would send reads there.
+
+    Many clients read the map just after a failover, and keep it. So a shard that would have no replica lists one of its
+    nodes that has yet to follow the new primary, as it would with Redis. With ``keeps_last``, it lists even a stopping
+    one.
     """
     nodes = view.nodes.values()
     listed = [(node.primary, node) for node in nodes if node.primary and _health(node, seen) == b"online"]
-    stopping = [node for node in nodes if _is_leaving(node, seen) and not (node.failing or _is_loading(node, seen))]
-    if keeps_last and stopping:
-        with_replica = {primary for primary, _ in listed}
-        for owner in (node for node in nodes if node.slots and node.id not in with_replica):
-            mates = [node for node in stopping if node.primary == owner.id or node.shard_id == owner.shard_id != ""]
-            listed += [(owner.id, node) for node in mates[:1]]
+    with_replica = {primary for primary, _ in listed}
+    running = [node for node in nodes if not (node.slots or node.failing or _is_loading(node, seen))]
+    running = [node for node in running if keeps_last or not _is_leaving(node, seen)]
+    by_primary, by_shard = {node.primary: node for node in running}, {node.shard_id: node for node in running}
+    for owner in (node for node in nodes if node.slots and node.id not in with_replica):
+        if mate := by_primary.get(owner.id) or (by_shard.get(owner.shard_id) if owner.shard_id else None):
+            listed.append((owner.id, mate))
     return listed
 
 
