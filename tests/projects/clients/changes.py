@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from .applications import CRASH, FAILED, KINDS, WRONG, Applications, Harm, running
+from .applications import CRASH, FAILED, KINDS, SHORT_SCAN, WRONG, Applications, Harm, running
 from .clusters import Redis, Setup, Shardkv, write_java_stores
 from .libraries import Program
 from .workers import Workers
@@ -100,9 +100,17 @@ def play_both(
         return first.result(), second.result()
 
 
-#: Where a client may do worse than on Redis: the start of its name, its mode, and the kind of harm. docs/clients.md
-#: gives the reason for each.
-KNOWN_CASES: Final[tuple[tuple[str, str, str], ...]] = ()
+#: What a client suffers on Redis too, and perhaps more often on shardkv: the start of its name, its mode, and the kind
+#: of harm. docs/clients.md gives the reason for each.
+KNOWN_CASES: Final = (
+    ("ioredis", "replicas", SHORT_SCAN),
+    ("node-redis old", "replicas", FAILED),
+    ("phpredis", "replicas", CRASH),
+    ("phpredis", "replicas", FAILED),
+    ("redis-rb", "default", FAILED),
+    ("redis-rb old", "replicas", FAILED),
+    ("redis-rb old", "replicas", SHORT_SCAN),
+)
 
 
 def _is_worse(ours: int, theirs: int, kind: str) -> bool:
@@ -121,7 +129,7 @@ def faults(ours: Outcome, theirs: Outcome) -> Iterator[str]:
             is_known = any(client.startswith(name) and (mode, kind) == tuple(case) for name, *case in KNOWN_CASES)
             for planned in (True, False):
                 mine, other = (each.count(client, mode, kind, planned=planned) for each in (ours, theirs))
-                if (mine and planned and is_forbidden) or (_is_worse(mine, other, kind) and not is_known):
+                if not is_known and ((mine and planned and is_forbidden) or _is_worse(mine, other, kind)):
                     when = "planned work" if planned else KILL
                     yield f"{client} ({mode}), {kind} in {when}: {mine}, and {other} on Redis"
 

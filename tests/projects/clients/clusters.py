@@ -180,7 +180,15 @@ class Redis:
             is_linked = role[0] == b"master" or role[3] == b"connected"
             return is_linked and all(len(run) - 2 == self._copies for run in node("CLUSTER", "SLOTS"))
 
-        wait_for(lambda: all(map(is_whole, self._nodes())), PATIENCE, "all slot maps name all nodes")
+        def are_whole() -> bool:
+            for number, shard in enumerate(self._shards):
+                primary = self._primary(number)
+                for node in shard:  # After two failovers in a row, a replica can be left behind with another replica.
+                    if (role := node("ROLE"))[0] == b"slave" and role[2] != primary.port:
+                        node("CLUSTER", "REPLICATE", primary("CLUSTER", "MYID"))
+            return all(map(is_whole, self._nodes()))
+
+        wait_for(are_whole, PATIENCE, "all slot maps name all nodes")
 
     @property
     def access(self) -> Access:
