@@ -26,7 +26,8 @@ BITOP AND new bits text | BITCOUNT bits | PFADD visitors a | PFCOUNT visitors
 
 EXISTS text | TOUCH text | TYPE text | TTL timed | PTTL timed | DEL text | UNLINK text | EXPIRE text 9 | PEXPIRE text 9
 PERSIST timed | RESTORE-ASKING new 0 <payload> | SCAN 0 | RANDOMKEY | OBJECT ENCODING text | OBJECT FREQ text
-DUMP text | COPY text new | RENAME text new
+DUMP text | DUMP hash | RESTORE new 0 <payload> | RESTORE hash 9 <payload> REPLACE | PEXPIRETIME timed
+COPY text new | RENAME text new
 
 HGET hash f | HEXISTS hash f | HSTRLEN hash f | HLEN hash | HMGET hash f g | HGETALL hash | HKEYS hash | HVALS hash
 HSET hash f 2 | HMSET hash f 2 | HSETNX hash h 2 | HINCRBY hash f 1 | HDEL hash f | HSCAN hash 0

@@ -34,6 +34,7 @@ HANDLERS: Final = (
     "geo",
     "scans",
     "objects",
+    "payloads",
     "server",
     "streams.adding",
     "streams.reading",
@@ -57,7 +58,8 @@ keep_old_paths(
 
 def import_handlers() -> list[ModuleType]:
     """Import the modules of ``HANDLERS`` that are compiled."""
-    paths = (f"{__name__}.handlers.{name}" for name in HANDLERS)
+    has_loader = is_compiled("shardkv.persist.rdb.key_loader")  # A big-endian machine lacks it.
+    paths = (f"{__name__}.handlers.{name}" for name in HANDLERS if has_loader or name != "payloads")
     return [import_module(path) for path in paths if is_compiled(path)]
 
 

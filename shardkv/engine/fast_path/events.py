@@ -25,6 +25,7 @@ _COMMANDS: Final = {
     "lset": "lset",
     "persist": "persist",
     "pfadd": "pfadd",
+    "restore": "restore",
     "rpop": "rpop",
     "rpush": "rpush",
     "sadd": "sadd",

@@ -27,8 +27,6 @@ from ...values.packs import LONGEST_MAX, ROWS_MAX
 from ...values.quicklist import node_limits
 from ...values.streams.nodes import Node
 from ...values.streams import StreamValue
-from .opcodes import VERSION_WRITTEN
-from .primitives import crc64
 
 if sys.byteorder != "little":
     raise ModuleNotFoundError("this module requires a little-endian machine", name=__name__)
@@ -65,6 +63,7 @@ cdef IntField NODE_SIZE = int_field(Node, b"size", b"int")
 cdef long RECORD_FIELDS = RECORD_FIELDS_MAX, RECORD_BYTES = RECORD_BYTES_MAX
 
 include "primitives.pxi"
+include "checksum.pxi"
 
 cdef enum:
     #: A listpack of this many elements or more does not store its count.
@@ -75,16 +74,6 @@ cdef enum:
     DRAFT_MAX = 72 * 1024
 
 # ---- small collections
-
-cdef struct Limits:  #: by kind
-    Py_ssize_t[AS_TIMED_HASH] most, longest
-    Py_ssize_t list_bytes
-
-
-cdef struct Form:
-    int kind
-    uint8_t *start
-
 
 cdef bint read_packed(Source *source, Limits *limits, Form *form, uint8_t *draft) except -1:
     """Read a string that is a compact encoding."""
@@ -154,6 +143,32 @@ cdef int set_limits(Limits *limits, config) except -1:
     limits.most[<int>AS_INTSET] = config.set_max_intset_entries
     limits.longest[<int>AS_LIST] = limits.longest[<int>AS_INTSET] = 0
     return 0
+
+
+# ---- the payload of RESTORE
+
+cdef bytes PAYLOAD_DRAFT = PyBytes_FromStringAndSize(NULL, DRAFT_MAX)
+
+
+cdef object read_payload(const uint8_t *payload, Py_ssize_t size, Limits *limits, Form *form):
+    """The string in a payload with a checksum, or True for a collection in ``form``, which lasts until the next call.
+    None leaves it to Python. ``write_payload`` can write each of these values. The caller checks the version."""
+    cdef Source source = Source(payload + 1, payload + size - FOOTER)
+    cdef uint64_t checksum
+    cdef Text text
+    form.start = NULL
+    if not FOOTER < size <= PAYLOAD_VALUE_MAX:
+        return None
+    memcpy(&checksum, payload + size - 8, 8)
+    if not checksum or checksum != checksum_of(payload, size - 8):
+        return None
+    if payload[0] == TYPE_STRING:
+        if read_text(&source, &text) and source.at == source.end and text.size <= PAYLOAD_VALUE_MAX:
+            return bytes_of(&text)
+    elif read_small(payload[0], &source, limits, form, <uint8_t *>PyBytes_AS_STRING(PAYLOAD_DRAFT)):
+        if source.at == source.end and small_size(form.kind, form.start) <= PAYLOAD_VALUE_MAX:
+            return True
+    return None
 
 
 # ---- streams: each function gives a new value, or None for Python to read it
@@ -431,7 +446,6 @@ def check_keys(bytes data not None, Py_ssize_t start, config, bint kept):
 
 # ---- batches of a slot migration
 
-cdef bytes PAYLOAD_VERSION = VERSION_WRITTEN.to_bytes(2, "little")
 cdef Py_ssize_t FEW_ROWS = 32
 
 
@@ -463,17 +477,14 @@ cdef int append_word(bytearray out, bytes word) except -1:
 
 
 cdef int append_restore(bytearray out, bytes key, uint8_t kind, const uint8_t *value, Py_ssize_t size) except -1:
-    cdef bytes body = PyBytes_FromStringAndSize(NULL, size + 3)
-    PyBytes_AS_STRING(body)[0] = kind
-    memcpy(PyBytes_AS_STRING(body) + 1, value, size)
-    memcpy(PyBytes_AS_STRING(body) + 1 + size, <char *>PAYLOAD_VERSION, 2)
-    cdef uint64_t checksum = crc64(body)
+    cdef bytes payload = PyBytes_FromStringAndSize(NULL, 1 + size + FOOTER)
+    PyBytes_AS_STRING(payload)[0] = kind
+    memcpy(PyBytes_AS_STRING(payload) + 1, value, size)
+    seal(<uint8_t *>PyBytes_AS_STRING(payload), 1 + size)
     append_bytes(out, b"*5\r\n$7\r\nRESTORE")
     append_word(out, key)
     append_word(out, b"0")
-    begin_word(out, len(body) + 8)
-    append_bytes(out, body)
-    append(out, &checksum, 8)
+    append_word(out, payload)
     return append_word(out, b"REPLACE")
 
 

@@ -82,6 +82,7 @@ cdef enum:
     STEP_BYTES = 1 << 18
     STEP_NODES = 16
 
+include "checksum.pxi"
 include "slot_writer_parts/buffer.pxi"
 include "slot_writer_parts/strings.pxi"
 include "slot_writer_parts/collections.pxi"
@@ -268,3 +269,33 @@ def write_value(value, packing):
     writer.put_steps(writer.steps)
     writer.steps = None  # they refer to the writer
     return writer.take()
+
+
+cdef Buffer payload = Buffer(NULL, 0, 0)
+
+
+cdef const char *write_payload(Entry *entry, bint compressed, Py_ssize_t *size) except? NULL:
+    """The payload of a short string or a compact collection, which lasts until the next call. NULL for other values."""
+    cdef int kind = TYPE_STRING
+    payload.size = 0
+    put_byte(&payload, kind)
+    if entry.kind == AS_TEXT:
+        put_text(&payload, value_of(entry), value_size_of(entry), NULL, compressed)
+    elif entry.kind > AS_OBJECT:
+        if small_size(entry.kind, <uint8_t *>value_of(entry)) > PAYLOAD_VALUE_MAX:
+            return NULL
+        kind = put_compact(&payload, entry.kind, <uint8_t *>value_of(entry), compressed)
+        if kind == BY_PYTHON:
+            return NULL
+    else:
+        value = view_value(entry)
+        if type(value) is int:
+            value = b"%d" % value
+        if type(value) is not bytes or len(value) > PAYLOAD_VALUE_MAX:
+            return NULL
+        put_text(&payload, <bytes>value, len(value), <PyObject *>value, compressed)
+    payload.start[0] = <char>kind
+    reserve(&payload, FOOTER)
+    seal(<uint8_t *>payload.start, payload.size)
+    size[0] = payload.size + FOOTER
+    return payload.start

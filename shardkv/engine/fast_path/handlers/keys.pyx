@@ -113,6 +113,14 @@ cdef int ttl(FastPath fast_path, Request *request) except -1:
     )
 
 
+cdef int pexpiretime(FastPath fast_path, Request *request) except -1:
+    if not count_lookup(fast_path, request):
+        return FALLBACK
+    if request.value == NULL:
+        return add_reply_integer(fast_path, -2)
+    return add_reply_integer(fast_path, fast_path.read_expiry(request) if request.has_expiry else -1)
+
+
 cdef int delete_many(FastPath fast_path, Request *request) except -1:
     cdef Request[KEYS_MAX] few
     cdef int i, deleted = 0, count = request.count - 1
@@ -313,6 +321,7 @@ def install(FastPath fast_path):
     fast_path.add_entry_handler("type", type_)
     fast_path.add_entry_handler("ttl", ttl)
     fast_path.add_entry_handler("pttl", pttl)
+    fast_path.add_entry_handler("pexpiretime", pexpiretime)
     fast_path.add_entry_handler("del", delete)
     fast_path.add_entry_handler("unlink", delete)
     fast_path.add_entry_handler("expire", expire)

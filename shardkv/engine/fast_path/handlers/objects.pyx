@@ -1,8 +1,6 @@
-"""Handlers that inspect, serialize, copy or rename a value as a whole."""
+"""Handlers that inspect, copy or rename a value as a whole."""
 
 from ....keyspace.table.compact cimport outline_value
-from ....persist.rdb import opcodes
-from ....persist.rdb.primitives import crc64, plain_string, short_string
 from ....values.stored import encoding
 from ..borrowed cimport PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_CheckExact, Py_XDECREF
 from ..core cimport FastPath
@@ -11,9 +9,7 @@ from ..output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integ
 from ..requests cimport Request, is_word, new_request
 
 cdef enum:
-    MAX_STRING = 16 * 1024  #: Strings of more bytes are left to Python, because they take time to compress or to free.
-
-cdef bytes STRING_TYPE = bytes((opcodes.STRING,)), RDB_VERSION = opcodes.VERSION_WRITTEN.to_bytes(2, "little")
+    MAX_STRING = 16 * 1024  #: Strings of more bytes are left to Python, because they take time to free.
 
 ctypedef int (*Inspection)(FastPath fast_path, Request *key) except -1
 
@@ -62,22 +58,6 @@ cdef int object_freq(FastPath fast_path, Request *request) except -1:
 
 
 # ---- strings
-
-cdef int dump_(FastPath fast_path, Request *request) except -1:
-    if not is_short_string(request) or not PyBytes_CheckExact(request.value):
-        return FALLBACK
-    encode = short_string if fast_path.engine.config.rdbcompression else plain_string
-    cdef bytes payload = STRING_TYPE + encode(<object>request.value) + RDB_VERSION
-    cdef unsigned long long checksum = crc64(payload)
-    cdef char[8] footer
-    cdef int i
-    for i in range(8):
-        footer[i] = <char>(checksum >> 8 * i)
-    payload += footer[:8]
-    fast_path.hits += 1
-    record_access(fast_path, request)
-    return add_reply_bulk(fast_path, payload, len(payload))
-
 
 cdef int duplicate(FastPath fast_path, Request *request, bint replace) except -1:
     """Store the first key's string and expiry time under the second key, and propagate the request."""
@@ -129,6 +109,5 @@ def install(FastPath fast_path):
     """Register the handlers."""
     fast_path.add_handler("object|encoding", object_encoding)
     fast_path.add_handler("object|freq", object_freq)
-    fast_path.add_handler("dump", dump_)
     fast_path.add_handler("copy", copy)
     fast_path.add_handler("rename", rename)
