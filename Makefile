@@ -30,7 +30,7 @@ help: ## list the targets
 ##: setting up
 
 # Sources of the extension modules.
-SOURCES := $(shell find shardkv nodes -name '*.pyx' -o -name '*.pxd' -o -name '*.pxi' -o -name '*.h')
+SOURCES := $(shell find shardkv nodes cli -name '*.pyx' -o -name '*.pxd' -o -name '*.pxi' -o -name '*.h')
 BUILD_REQUIRES := import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["build-system"]["requires"])
 
 $(VENV)/.created: pyproject.toml

@@ -26,7 +26,7 @@ from typing import Any, Final, NamedTuple
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 #: Folders of the sources, and the packages that they hold.
-SOURCES: Final = {"shardkv": "shardkv", "nodes/shardkv_node": "shardkv_node"}
+SOURCES: Final = {"shardkv": "shardkv", "nodes/shardkv_node": "shardkv_node", "cli/shardkv_cli": "shardkv_cli"}
 #: The modules of this folder need epoll. On other systems Python reads the sockets and feeds the fast path.
 LINUX_ONLY: Final = Path("nodes/shardkv_node/clients")
 #: Folders of headers in C.

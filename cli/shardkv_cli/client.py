@@ -10,7 +10,8 @@ import os
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
-from typing import Any, TypeAlias, TypeVar
+from itertools import islice
+from typing import TypeAlias, TypeVar
 
 import hiredis
 import trio
@@ -33,6 +34,8 @@ PORTION = 500  # requests sent before their replies are read
 AT_ONCE = 100
 #: OpenSSL's X509_V_ERR_CERT_HAS_EXPIRED.
 _EXPIRED = 10
+#: What the parser gives until a reply is complete.
+_INCOMPLETE = object()
 
 
 class Unreachable(Failure):
@@ -88,7 +91,7 @@ class Client:
         self.address = address
         self.timeout = timeout
         self._stream = stream
-        self._reader = hiredis.Reader(replyError=ReplyError)
+        self._reader = hiredis.Reader(replyError=ReplyError, notEnoughData=_INCOMPLETE)
 
     @property
     def ip(self) -> str:
@@ -103,23 +106,27 @@ class Client:
         """Sends requests in batches and returns their replies in order, even errors. Raises Failure as ``call``
         does."""
         replies: list[Reply] = []
+        for start in range(0, len(requests), portion_size):
+            portion = requests[start : start + portion_size]
+            data = b"".join(
+                hiredis.pack_command(tuple(words))  # type: ignore[arg-type]  # its stub says a tuple of one
+                for words in portion
+            )
+            replies += await self.exchange(data, len(portion))
+        return replies
+
+    async def exchange(self, data: bytes, count: int) -> list[Reply]:
+        """As ``many``, for so many requests that are encoded already."""
         try:
-            for start in range(0, len(requests), portion_size):
-                portion = requests[start : start + portion_size]
-                data: Any = b"".join(
-                    hiredis.pack_command(tuple(words))  # type: ignore[arg-type]  # its stub says a tuple of one
-                    for words in portion
-                )
-                with trio.fail_after(self.timeout):
-                    await self._stream.send_all(data)
-                    replies += [await self._receive() for _ in portion]
+            with trio.fail_after(self.timeout):
+                await self._stream.send_all(data)
+                return await self._receive(count)
         except trio.TooSlowError:
             raise NoAnswer(f"{self.address} did not answer within {self.timeout:g} s") from None
         except (trio.BrokenResourceError, trio.ClosedResourceError):
             raise Closed(f"{self.address} closed the connection") from None
         except hiredis.ProtocolError as error:
             raise Failure(f"{self.address} does not speak the Redis protocol: {error}") from None
-        return replies
 
     async def ask(self, *words: str | int | bytes) -> Reply:
         """As ``call``, but an error reply is raised as a Refused that names node and command."""
@@ -205,11 +212,12 @@ class Client:
         """Ends the connection at once."""
         await trio.aclose_forcefully(self._stream)
 
-    async def _receive(self) -> Reply:
+    async def _receive(self, count: int) -> list[Reply]:
+        replies: list[Reply] = []
         while True:
-            reply: Any = self._reader.gets()
-            if reply is not False:  # False: not enough bytes yet; RESP2 has no boolean that could be meant
-                return reply  # type: ignore[no-any-return]  # hiredis has no more exact type
+            replies += islice(iter(self._reader.gets, _INCOMPLETE), count - len(replies))
+            if len(replies) == count:
+                return replies
             data = bytes(await self._stream.receive_some(READ_SIZE))
             if not data:
                 raise trio.BrokenResourceError

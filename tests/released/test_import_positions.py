@@ -1,4 +1,4 @@
-"""An import that 0.9.0 or 0.10.0 has begun is resumed, although their records have no values."""
+"""An import that a release has begun is resumed, although the records of 0.9.0 and 0.10.0 have no values."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.properties.test_backup import library
-from tests.released.released import V0_9, V0_10, ReleasedNode
+from tests.released.released import V0_9, V0_10, V0_11, ReleasedNode
 from tests.support.any_cluster import ask, place
 from tests.support.plain_reads import assert_equal, data_of
 from tests.support.processes import Server
@@ -81,3 +81,19 @@ def test_it_deletes_only_the_keys_whose_names_were_recorded(
     said = succeeds(run("--wait", *["--replace"] * (gap == "overflow")))
     assert f"keeps {1 if has_names else 5} key(s)" in said
     assert (ask(new, "EXISTS", "own"), ask(new, "EXISTS", "a")) == (1, not has_names)
+
+
+def test_the_values_that_0_11_has_recorded_still_count(old: Server, new: Server, run: Import, tmp_path: Path) -> None:
+    send(old, "MSET a 1 b 1 c 1 gone 1; SADD tags x y; XADD events 1 f v; SET session 1 EX 9999")
+    words = ["import", f"redis://{place(old)}", "--to", place(new), "--position", str(tmp_path / "position")]
+    subprocess.run([*V0_11.command()[:-1], "shardkv_cli.admin", *words, "--yes", "--wait"], check=True, cwd="/")
+    send(old, "INCR a; INCR c; DEL gone; SADD tags z; XADD events 2 f v; PERSIST session")
+    send(new, "SET c 7; DEL b; SREM tags x; SADD tags x")  # The set has the same content in other bytes.
+    files = files_in(tmp_path)
+    assert "in 2 key(s): 'b', 'c'." in fails(run("--wait"))
+    assert files_in(tmp_path) == files
+    send(new, "MSET b 1 c 1")
+    for _ in range(2):
+        assert '"copied": 0' in succeeds(run("--wait", "--json"))
+        assert_equal(data_of([old]), data_of([new]))
+        send(old, "DEL b; INCR a")

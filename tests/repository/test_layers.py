@@ -61,7 +61,7 @@ def test_every_cython_module_imports_only_from_rows_below_it() -> None:
     upwards = []
     for path in project_files():
         if path.suffix in (".pyx", ".pxd", ".pxi"):
-            package = ".".join(path.parent.parts).removeprefix("nodes.")
+            package = ".".join(path.parent.parts).removeprefix("nodes.").removeprefix("cli.")
             own = _layer_of(package)
             assert own is not None, path
             for name in _cython_imports((ROOT / path).read_text(), package):

@@ -34,4 +34,4 @@ def test_restore_keeps_the_keys_from_a_large_value_to_the_end_of_the_file(file: 
 
 def test_import_keeps_the_keys_from_a_large_value_to_the_end_of_the_file(file: Path) -> None:
     with file.open("rb") as source:
-        assert [name for name, _ in Restores(source)] == [(0, b"large"), (1, b"last")]
+        assert [portion[:2] for portion in Restores(source)] == [(0, [b"large"]), (1, [b"last"])]

@@ -215,8 +215,8 @@ async def _scan(source: Client) -> AsyncGenerator[list[bytes], None]:
     """The pages of one whole SCAN."""
     cursor = None
     while cursor != b"0":
-        cursor, names = page_in([await source.ask("SCAN", cursor or 0, "COUNT", SCAN_COUNT)], 0, source.address)
-        yield [key for _, key in names]
+        cursor, keys = page_in([await source.ask("SCAN", cursor or 0, "COUNT", SCAN_COUNT)], source.address)
+        yield keys
 
 
 def _may_have_path_hashes(info: dict[str, str]) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable
 
 from shardkv.keyspace.blessings import bless_request
 from shardkv.keyspace.slots import key_slot
@@ -10,7 +10,6 @@ from shardkv.keyspace.slots import key_slot
 from ..cluster.view import parse_info
 from .changes import Name
 from .primary import Primary
-from .reading import Value
 from .servers import RequestBatch, error_in, text_of
 from .target import Target
 
@@ -24,13 +23,13 @@ class BlessingCopier:
     def __init__(self) -> None:
         self._is_needed = False
 
-    async def copy(self, values: Mapping[Name, Value | None], primary: Primary, target: Target) -> None:
-        """Give the existing ones of these keys the blessings that they have on the source now. A later change reaches
-        the target through the stream. Raises SourceChanged and Failure."""
+    async def copy(self, keys: Iterable[Name], primary: Primary, target: Target) -> None:
+        """Give these keys the blessings that they have on the source now. A later change reaches the target through the
+        stream. Raises SourceChanged and Failure."""
         if not self._is_needed:
             (info,) = await primary.ask((0, [b"INFO", b"stats"]))
             self._is_needed = parse_info(text_of(info)).get("blessed_keys", "0") != "0"
-        names = [name for name, value in values.items() if value is not None] if self._is_needed else []
+        names = list(keys) if self._is_needed else []
         if not names:
             return
         flags = await primary.ask_ignoring(_GONE, [(database, [b"BLESS", b"GET", key]) for database, key in names])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final, TypeAlias
@@ -72,6 +73,14 @@ class Change:
 def shown(name: Name) -> str:
     """A key for a message."""
     return f"'{readable(name[1][:100])}'" + (f" of database {name[0]}" if name[0] else "")
+
+
+def by_database(names: Iterable[Name]) -> dict[int, list[bytes]]:
+    """The keys of these names."""
+    keys: dict[int, list[bytes]] = {}
+    for database, key in names:
+        keys.setdefault(database, []).append(key)
+    return keys
 
 
 class UnsupportedChange(Exception):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -65,7 +65,8 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
     print_lines(options.as_json, *_described(plan, source, to))
     if options.dry_run:
         permit = _permit(plan, path, replace=options.replace)
-        run(lambda: predict_refusal(plan, outside, access, permit))
+        with closing(permit.imported):
+            run(lambda: predict_refusal(plan, outside, access, permit))
         _warn_of_adopted(permit)
         finish("import", "planned", options.as_json, "Nothing was changed (--dry-run).", keys=plan.total)
         return
@@ -85,6 +86,7 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
     with ExitStack() as locks:
         plan = planned(path := _lock_one(paths(), locks))  # Another import may have run since the question.
         permit = _permit(plan, path, replace=options.replace)
+        locks.callback(permit.imported.close)
         try:
             with Display(plan.total, quiet=options.as_json) as display:
                 following = run(go)
@@ -124,7 +126,7 @@ def _permit(plan: ImportPlan, path: Path, *, replace: bool) -> Permit:
     caught_up = position.followed
     if not plan.continues:
         imported.release()
-        caught_up = bool(imported)
+        caught_up = imported.exceeds(0)
     return Permit(imported, replace, caught_up, set(position.servers), set(position.sources))
 
 

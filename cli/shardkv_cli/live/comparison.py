@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Container
+from itertools import chain, repeat
 from math import inf
 from typing import Final
 
@@ -10,17 +11,28 @@ import trio
 
 from ..exits import Failure
 from .blessings import BlessingCopier
+from .bulk import read_keys, reading_requests
 from .changes import Name, shown
 from .compaction_rules import refuse_losing_rules
 from .imported_keys import State
 from .key_scan import KeyScan
+from .marks import equal_at, equal_ones
 from .permit import Verdict, soon
-from .reading import Values, equal_at, equal_ones
+from .reading import Values
 from .replay import Replay
+from .sieve import Sifted, sift
 
 #: The range of batch sizes for reading keys. Larger batches finish sooner but block the source longer.
 KEYS_READ: Final = range(20, 1001)
+#: The same for the scan of all keys, which does not read them in a transaction.
+KEYS_SIFTED: Final = range(20, 3201)
 READ_BYTES: Final = 4 << 20
+
+
+def _adjusted(count: int, size: int, limits: range) -> int:
+    """How many keys to read after a batch of so many keys and bytes."""
+    factor = 2 if size < READ_BYTES // 4 else 0.5 if size > READ_BYTES else 1
+    return min(limits[-1], max(limits[0], int(count * factor)))
 
 
 class Comparison:
@@ -29,6 +41,7 @@ class Comparison:
     def __init__(self, replay: Replay) -> None:
         self.differed = 0
         self.at_once = KEYS_READ[0] * 10  #: how many keys to read next
+        self.sifted_at_once = self.at_once
         self._replay = replay
         self._primary, self._target, self._permit = replay.primary, replay.target, replay.target.permit
         self._doubts, self._rounds = replay.doubts, replay.rounds
@@ -67,8 +80,16 @@ class Comparison:
     def adjust_batch(self, values: Values) -> None:
         """Adjust the batch size for the next read."""
         size = sum(len(value.payload) for value in values.values() if value is not None)
-        factor = 2 if size < READ_BYTES // 4 else 0.5 if size > READ_BYTES else 1
-        self.at_once = min(KEYS_READ[-1], max(KEYS_READ[0], int(self.at_once * factor)))
+        self.at_once = _adjusted(self.at_once, size, KEYS_READ)
+
+    def note_sifted(self, sifted: Sifted) -> list[Name]:
+        """Record the equal keys. Returns those of them that did not count as imported."""
+        self.sifted_at_once = _adjusted(self.sifted_at_once, sifted.size, KEYS_SIFTED)
+        self.compared += len(sifted)
+        imported = self._permit.imported
+        new = [name for name in sifted.others if not self._permit.should_exist(name)]
+        imported.note(sifted.others)
+        return new + imported.note_marks(sifted.database, sifted.keys, sifted.marks)
 
     async def _read(self, names: list[Name]) -> Values:
         values = await self._replay.read(names)
@@ -86,7 +107,7 @@ class Comparison:
             if names := rounds.first(self.at_once, skipped=self._doubts):
                 await self._compare(names)
         elif not self.scan.is_done:
-            await self.scan.step(rounds)
+            await self.scan.step(rounds, self._sift, self.sifted_at_once)
         else:
             await self._primary.confirm_slots()
             if await self._target.confirm():
@@ -99,6 +120,17 @@ class Comparison:
         self._rounds.changed.update(self._doubts, self._replay.vectors.possibly_changed(history, statistics))
         self._rounds.begin(began)
 
+    async def _sift(self, database: int, keys: list[bytes]) -> list[Name]:
+        history, requests = self._replay.feed.history, reading_requests(keys)
+        values, offset = await self._primary.read_many(database, keys, requests)
+        await self._replay.reach(history, offset)
+        found = await read_keys(self._target.servers, database, keys, requests)
+        self.note_sifted(sifted := sift(self._replay, database, keys, values, found))
+        await self._blessings.copy(
+            chain(zip(repeat(database), sifted.keys), sifted.others), self._primary, self._target
+        )
+        return sifted.left
+
     async def _compare(self, names: list[Name]) -> None:
         """Compare source and target at the same stream position."""
         values = await self._read(names)
@@ -106,7 +138,7 @@ class Comparison:
         equal = equal_ones(values, found)
         self.count(values, found, equal)
         self._permit.imported.note(equal)
-        await self._blessings.copy(equal, self._primary, self._target)
+        await self._blessings.copy(filter(equal.get, equal), self._primary, self._target)
 
     def count(self, values: Values, found: Values, equal: Container[Name]) -> None:
         """Count the comparisons of the keys that were ``found`` on the target. One that differs is in doubt, unless it
@@ -140,7 +172,7 @@ class Comparison:
         if not self._permit.replace:
             self._permit.note_adopted(name for name, value in wanted.items() if value and found[name])
         written = await self._target.write(wanted)
-        await self._blessings.copy(written, self._primary, self._target)
+        await self._blessings.copy(filter(written.get, written), self._primary, self._target)
         for name, there in written.items():
             if not equal_at(soon(), values[name], there):
                 await self._target.confirm()  # it names eviction, if that is the cause

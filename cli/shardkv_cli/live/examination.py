@@ -5,17 +5,18 @@ Each shard reads its keys on both sides, and reports them here. None of them wri
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from ..exits import Failure
 from .changes import LIBRARIES, Change, Name
 from .continuity import Continuity
 from .defining import AN_INDEX, LIST_LIBRARIES, indexes_of, libraries_in, libraries_of
 from .imported_keys import State
+from .marks import equal_at, equal_ones
 from .older_records import presume_definitions
 from .permit import Permit, Verdict, counted, refusal, soon
 from .primary import Primary
-from .reading import Value, Values, equal_at, equal_ones, text_value
+from .reading import Value, Values, text_value
 from .target import Target
 
 
@@ -59,11 +60,17 @@ class Examination:
     async def _forget_if_emptied(self, target: Target, definitions: list[Name]) -> None:
         """A target that has none of the imported keys was flushed, or has restarted empty. The import begins anew."""
         permit, imported = self._permit, self._permit.imported
-        had_keys = not imported.has_names or len(imported) > sum(map(permit.should_exist, definitions))
+        had_keys = not imported.has_names or imported.exceeds(sum(map(permit.should_exist, definitions)))
         if had_keys and not await target.has_any(permit.should_exist) and await target.confirm():
             imported.keep_only(definitions)
             permit.caught_up = False
             permit.emptied += 1
+
+    def note_equal(self, count: int, new: Iterable[Name]) -> None:
+        """So many keys are equal on both sides. The import had not written the ``new`` ones."""
+        self._is_recognized = self._is_recognized or count > 0
+        if self._permit.imported.has_names:
+            self._permit.adopted.update(new)
 
     def judge(self, values: Values, found: Values, continuity: Continuity) -> Values:
         """A primary of the source has ``values``, and the target has what was ``found``. Returns the equal ones."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from .bulk import read_keys, reading_requests
 from .changes import Name
 from .comparison import Comparison
 from .continuity import Continuity, Reached, continuity_of
@@ -12,6 +13,7 @@ from .older_records import presume_keys
 from .reading import Value, Values
 from .replay import Replay
 from .servers import ids_of
+from .sieve import sift
 
 
 class Examiner:
@@ -64,7 +66,7 @@ class Examiner:
         elif names := rounds.first(comparison.at_once, skipped=()):
             await self._examine(names)
         elif not comparison.scan.is_done:
-            await comparison.scan.step(rounds)
+            await comparison.scan.step(rounds, self._sift, comparison.sifted_at_once)
         elif await self._target.confirm():
             self.examination.awaited.remove(self)
 
@@ -80,6 +82,19 @@ class Examiner:
         if replay.copying and (self._permit.replace or not await self._target.has_any(lambda _: True)):
             self._comparison.scan.skip()
         self._has_begun = True
+
+    async def _sift(self, database: int, keys: list[bytes]) -> list[Name]:
+        replay, history, requests = self._replay, self._replay.feed.history, reading_requests(keys)
+        found = await read_keys(self._target.servers, database, keys, requests)
+        if replay.copying:
+            wanted = self._permit.may_conflict_among(database, keys, found.payloads)
+            keys, requests, found = [keys[at] for at in wanted], [requests[at] for at in wanted], found.only(wanted)
+        values, offset = await self._primary.read_many(database, keys, requests)
+        if not replay.copying:
+            await replay.hold_back_until(history, offset)
+        sifted = sift(replay, database, keys, values, found)
+        self.examination.note_equal(len(sifted), self._comparison.note_sifted(sifted))
+        return sifted.left
 
     async def _examine(self, names: list[Name]) -> None:
         """The target does not change meanwhile, so a key may differ only because the stream is held back."""

@@ -145,7 +145,9 @@ class Following:
             nursery.cancel_scope.cancel()
 
     async def _work(self, *, wait: bool, hold: float | None, in_step: Callable[[ImportProgress], None]) -> None:
-        in_step(await self._until(lambda seen: seen.in_step))
+        seen = await self._until(lambda seen: seen.in_step)
+        self._permit.imported.shrink()  # A copy has recorded each key twice.
+        in_step(seen)
         if hold is not None:
             await self._hold(hold)
         elif wait:

@@ -4,22 +4,25 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Sequence
+from itertools import compress
 from typing import Final
 
 from shardkv.errors import ReplyError
-from shardkv.keyspace.slots import key_slot
 
 from ..exits import Failure
-from .changes import Name
+from .bulk import read_keys, read_times
+from .changes import Name, by_database
 from .imported_keys import State
 from .permit import Permit
-from .reading import steps_for, values_in
-from .servers import Answer, RequestBatch, Servers, is_sound
+from .reading import GONE
+from .servers import Answer, RequestBatch, Servers, answer_of, is_sound
 
 #: The answer to a batch that was not sent, because it would have changed what somebody else has written.
 OWN_DATA: Final[Answer] = [ReplyError("ERR somebody else has written this key on the target")]
 #: So many of the keys that were changed last are remembered. A restart or a failover of the target can lose changes.
 RECENT_MAX: Final = 100_000
+#: So many values are read at once.
+READ_MAX: Final = 2000
 
 
 class Gate:
@@ -30,33 +33,53 @@ class Gate:
         self._permit = permit
         self.recent: OrderedDict[Name, None] = OrderedDict()  #: without the keys of a snapshot
 
-    async def send(self, parcels: Sequence[RequestBatch], *, restores: bool = False) -> list[Answer]:
-        """Send changes, and answer with OWN_DATA for those whose keys are not as the import has left them.
-        ``restores``: they are a snapshot's keys, whose values do not depend on what the target has."""
+    async def send(self, parcels: Sequence[RequestBatch]) -> list[Answer]:
+        """Send changes, and answer with OWN_DATA for those whose keys are not as the import has left them."""
         imported, lost = self._permit.imported, self._servers.lost_connections
         names = {name: None for parcel in parcels for name in parcel.names}
         unchecked = [name for name in names if imported.state(name) is not State.CHANGING]
-        refused = {} if restores and self._permit.replace else await self._refusals(unchecked)
+        refused: dict[Name, Answer] = {}
+        for database, keys in by_database(unchecked).items():
+            refused |= await self._refusals(database, keys)
         if self._servers.lost_connections != lost:  # Another server may answer next.
             return [next(answer for answer in refused.values() if isinstance(answer, Failure))] * len(parcels)
         answers = [next((refused[name] for name in each.names if name in refused), None) for each in parcels]
         allowed = [parcel for parcel, answer in zip(parcels, answers, strict=True) if answer is None]
         changed = [name for parcel in allowed for name in parcel.names]
         imported.claim(changed)
-        if not restores:
-            self._remember(changed)
+        self._remember(changed)
         replies = iter(await self._servers.send(allowed))
         return [next(replies) if answer is None else answer for answer in answers]
 
-    async def _refusals(self, names: Sequence[Name]) -> dict[Name, Answer]:
+    async def restore(self, database: int, keys: list[bytes], requests: list[bytes]) -> dict[bytes, Answer]:
+        """Send a snapshot's keys, whose values do not depend on what the target has. Returns the answers for those that
+        were not restored."""
+        permit, lost = self._permit, self._servers.lost_connections
+        suspects = [] if permit.replace else keys
+        if suspects and not permit.caught_up:  # A missing key is no client's work yet.
+            times = await read_times(self._servers, database, keys)
+            suspects = [key for key, time in zip(keys, times, strict=True) if time != GONE]
+        states = zip(suspects, permit.imported.states(database, suspects), strict=True)
+        refusals = await self._refusals(database, [key for key, state in states if state is not State.CHANGING])
+        if self._servers.lost_connections != lost:  # Another server may answer next.
+            return dict.fromkeys(keys, Failure("the connection was lost"))
+        if failed := {key: answer for (_, key), answer in refusals.items()}:
+            allowed = [key not in failed for key in keys]
+            keys, requests = list(compress(keys, allowed)), list(compress(requests, allowed))
+        permit.imported.claim_restored(database, keys)
+        (replies,) = await self._servers.send_encoded(database, keys, requests, 1)
+        return failed | {key: answer_of([reply]) for key, reply in zip(keys, replies, strict=True) if reply != b"OK"}
+
+    async def _refusals(self, database: int, keys: list[bytes]) -> dict[Name, Answer]:
         """OWN_DATA for each key that somebody else has written, and the error for each that cannot be read."""
-        answers = await self._servers.send([RequestBatch(key_slot(name[1]), steps_for([name])) for name in names])
         refused: dict[Name, Answer] = {}
-        for name, answer in zip(names, answers, strict=True):
-            if not is_sound(answer):
-                refused[name] = answer
-            elif not self._permit.is_untouched(name, values_in(answer, [name])[name]):
-                refused[name] = OWN_DATA
+        for first in range(0, len(keys), READ_MAX):
+            found = await read_keys(self._servers, database, some := keys[first : first + READ_MAX])
+            for at, key in enumerate(some):
+                if (there := found.value(at)) is None and not is_sound(answer := found.answer(at)):
+                    refused[database, key] = answer
+                elif not self._permit.is_untouched((database, key), there):
+                    refused[database, key] = OWN_DATA
         return refused
 
     def _remember(self, names: Sequence[Name]) -> None:

@@ -1,30 +1,38 @@
 """Records which keys an import has written to its target, and with which values. All others are somebody else's.
 
 The file is a header followed by entries, each of a name's hash, a ``State`` and a mark (``marks``). A later entry for a
-name replaces the earlier ones. The files of 0.9.0 and 0.10.0 have only the hashes.
+name replaces the earlier ones. A run reads the file once, into an ``entry_table``, and from then on only writes it.
+The entries of 0.11.0 have one size and no frame, and those of 0.9.0 and 0.10.0 have only the hash.
 """
 
 from __future__ import annotations
 
+import os
 from collections import OrderedDict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from enum import IntEnum
-from hashlib import blake2b
+from itertools import accumulate, compress
 from pathlib import Path
-from typing import Final
+from tempfile import gettempdir
+from typing import IO, Final
 
-from shardkv_node.disk.durable_files import write_atomically
+from shardkv_node.disk.durable_files import TempFile
 from shardkv_node.platforms import sync
 
 from ..exits import Failure
 from .changes import Name
-from .marks import NO_MARK, fits, has_payload, mark_of
+from .entry_kernels_pure import HASH_BYTES, entries_in
+from .entry_table import EntryTable, kernels
+from .marks import NO_LONG_MARK, fits, has_payload, mark_of
 from .reading import Value
 
-_HASH_BYTES: Final = 16
-_HEADER: Final = b"shardkv import 2"
-_ENTRY_BYTES: Final = _HASH_BYTES + 1 + len(NO_MARK)
+_HEADER: Final = b"shardkv import 3"
+_HEADER_OF_0_11: Final = b"shardkv import 2"
+#: Before 0.12.0 the hashes were longer. Today's are their first bytes.
+_OLD_HASH_BYTES: Final = 16
+_CHUNK: Final = 1 << 20
+_ENTRY_BYTES_MAX: Final = 257
 #: How many deleted keys are remembered, because a restart or a failover of the target can bring them back.
 DELETED_MAX: Final = 100_000
 
@@ -41,7 +49,7 @@ class State(IntEnum):
 
 
 _STATES: Final = tuple(State)
-_NO_ENTRY: Final = bytes((State.UNKNOWN,)) + NO_MARK
+_UNKNOWN, _WRITTEN, _CHANGING, _DELETED, _NAMED, _RELEASED = (bytes((state,)) for state in State)
 
 
 def record_path(position: Path) -> Path:
@@ -49,8 +57,16 @@ def record_path(position: Path) -> Path:
     return position.with_name(f"{position.name}.keys")
 
 
-def _hash(name: Name) -> bytes:
-    return blake2b(b"%d %b" % name, digest_size=_HASH_BYTES).digest()
+def _hashes(names: Iterable[Name]) -> list[bytes]:
+    return [kernels.name_hashes(database, [key])[0] for database, key in names]
+
+
+def _hashes_in(framed: bytes) -> list[bytes]:
+    return [entry[:HASH_BYTES] for entry in entries_in(framed)]
+
+
+def _all_as(hashes: list[bytes], content: bytes) -> bytes:
+    return kernels.framed_entries(hashes, [content] * len(hashes))
 
 
 class ImportedKeys:
@@ -61,27 +77,40 @@ class ImportedKeys:
         self._path = path
         self._takes_back = takes_back
         self.is_saved = False  #: changes go to the file
-        self._entries: dict[bytes, bytes] = {}  #: the state and the mark, by hash
-        self._deleted: OrderedDict[bytes, None] = OrderedDict()  #: the oldest first
-        self._unseen: set[bytes] = set()  #: the names of earlier runs that this one has not come across
-        self._saved = 0  #: the entries in the file
+        self._table = EntryTable()  #: the state and the mark, by hash
+        self._deleted: OrderedDict[bytes, None] = OrderedDict()  #: the oldest first; other deleted keys are unknown
+        self._seen: EntryTable | None = None  #: the names that this run has come across, if earlier runs had any
+        self._needed = 0  #: about how many bytes the file would have without the entries that were replaced
+        self._saved = 0  #: the bytes that it has
         #: Records before 0.11.0 have no values. They are rebuilt while the target is examined, and saved afterwards.
         self.has_values = False
         #: Versions before 0.9.0 kept no record at all, and 0.9.0 kept none for a target that was empty.
         self.has_names = False
         self.has_definitions = True  #: records before 0.10.0 lack function libraries and search indexes
 
-    def __len__(self) -> int:
-        return len(self._entries) - len(self._deleted)
+    def close(self) -> None:
+        """Delete the temporary files."""
+        self._table.close()
+        self._end_seeing()
+
+    def exceeds(self, count: int) -> bool:
+        """Whether it has more than so many names that are not deleted."""
+        return any(total > count for total in accumulate(len(_hashes_in(part)) for part in self._living_parts()))
 
     def state(self, name: Name) -> State:
         """What is known about a key."""
-        return _STATES[self._entries.get(_hash(name), _NO_ENTRY)[0]]
+        return _STATES[self._find(_hashes([name]))[0][0]]
+
+    def states(self, database: int, keys: list[bytes]) -> list[State]:
+        """The same for many keys."""
+        return [_STATES[entry[0]] for entry in self._find(kernels.name_hashes(database, keys))]
 
     def fits(self, name: Name, value: Value | None, time: float) -> bool:
         """Whether a key has the last value that was recorded, apart from what has expired by this time."""
-        mark = self._entries.get(_hash(name), _NO_ENTRY)[1:]
-        return mark != NO_MARK and fits(mark, value, time)
+        mark = self._find(_hashes([name]))[0][1:]
+        return bool(mark) and fits(mark, value, time)
+
+    # ---- the beginning of a run
 
     def load(self, uncompared: Collection[str] = ()) -> None:
         """Read the record of the earlier runs, if there is one. ``uncompared``: the hashes of the keys that 0.10.0 has
@@ -89,26 +118,47 @@ class ImportedKeys:
         if not self._path.exists():
             return
         with self._disk_errors(), self._path.open("rb") as file:
-            self.has_names, self.has_values = True, file.read(len(_HEADER)) == _HEADER
-            size = _ENTRY_BYTES if self.has_values else _HASH_BYTES
+            header = file.read(len(_HEADER))
+            self.has_names, self.has_values = True, header in (_HEADER, _HEADER_OF_0_11)
             file.seek(len(_HEADER) * self.has_values)
-            while len(entry := file.read(size)) == size:  # A killed run may have left a part of one.
-                if not self.has_values:
-                    entry += bytes((State.CHANGING if entry.hex() in uncompared else State.NAMED,)) + NO_MARK
-                if entry[_HASH_BYTES] >= len(_STATES):
-                    raise Failure(f"{self._path} is damaged; delete it, or name another file with --position")
-                self._put(entry[:_HASH_BYTES], entry[_HASH_BYTES:])
-        self._unseen = self._entries.keys() - self._deleted
+            rest = b""
+            try:
+                while chunk := file.read(_CHUNK) if header == _HEADER else self._converted(file, uncompared):
+                    rest = self._load_entries(rest + chunk)
+                if len(rest.rstrip(b"\0")) > _ENTRY_BYTES_MAX:  # A crash may have left a part of one, or zeros.
+                    raise ValueError
+            except ValueError:
+                raise Failure(f"{self._path} is damaged; delete it, or name another file with --position") from None
+        with _temporary_errors():
+            self._table.merge()
+        self._seen = EntryTable()
+
+    def _converted(self, file: IO[bytes], uncompared: Collection[str]) -> bytes:
+        """The next entries of a file before 0.12.0."""
+        size = _OLD_HASH_BYTES + (1 + len(NO_LONG_MARK)) * self.has_values
+        chunk = file.read(_CHUNK // size * size)
+        entries = [chunk[at : at + size] for at in range(0, len(chunk) - size + 1, size)]
+        if self.has_values:
+            contents = [entry[_OLD_HASH_BYTES:].removesuffix(NO_LONG_MARK) for entry in entries]
+        else:
+            contents = [_CHANGING if entry.hex() in uncompared else _NAMED for entry in entries]
+        return kernels.framed_entries([entry[:HASH_BYTES] for entry in entries], contents)
+
+    def _load_entries(self, data: bytes) -> bytes:
+        """Returns the bytes after the last whole entry. Raises ValueError."""
+        size, _ = kernels.whole_entries(data, len(_STATES), State.DELETED)
+        self._add(data[:size])
+        return data[size:]
 
     def release(self) -> None:
         """Begin a new import. The keys of the last one are remembered only to notice that clients have deleted them."""
-        released = bytes((State.RELEASED,)) + NO_MARK
-        self._start_with({key: released for key in self._entries if key not in self._deleted})
+        self._start_with(_all_as(_hashes_in(part), _RELEASED) for part in self._living_parts())
 
     def keep_only(self, names: Iterable[Name]) -> None:
         """Forget all other names, and all that were released."""
-        kept = {key: self._entries[key] for key in map(_hash, names) if key in self._entries}
-        self._start_with({key: entry for key, entry in kept.items() if entry[0] not in (State.DELETED, State.RELEASED)})
+        entries = self._find(hashes := _hashes(names))
+        kept = [entry[:1] not in (_UNKNOWN, _DELETED, _RELEASED) for entry in entries]
+        self._start_with([kernels.framed_entries(list(compress(hashes, kept)), list(compress(entries, kept)))])
 
     def complete(self) -> None:
         """Save the record, and all its later changes. Call this once the import may write."""
@@ -116,27 +166,45 @@ class ImportedKeys:
             self.is_saved = True
             self._rewrite()
 
+    # ---- changes
+
     def claim(self, names: Iterable[Name]) -> None:
         """Record keys before the import changes them on the target."""
-        entries = {key: self._entries.get(key, _NO_ENTRY) for key in map(_hash, names)}
-        self._unseen.difference_update(entries)
-        changing = bytes((State.CHANGING,))
-        self._save({key: changing + old[1:] for key, old in entries.items() if old[0] != State.CHANGING}, durably=True)
+        hashes = self._see(_hashes(names))
+        entries = zip(hashes, self._find(hashes), strict=True)
+        self._save({key: _CHANGING + old[1:] for key, old in entries if old[0] != State.CHANGING}, durably=True)
+
+    def claim_restored(self, database: int, keys: list[bytes]) -> None:
+        """The same for the keys of a snapshot, whose earlier values no longer matter."""
+        framed = _all_as(self._see(kernels.name_hashes(database, keys)), _CHANGING)
+        self._needed += len(framed)
+        self._append(framed, durably=True)
 
     def note(self, values: Mapping[Name, Value | None]) -> None:
         """Record what the target has under these names, which is what the source has. A released key stays so."""
-        entries = {}
-        for name, value in values.items():
-            old = self._entries.get(key := _hash(name), _NO_ENTRY)
-            self._unseen.discard(key)
+        hashes, entries = self._see(_hashes(values)), {}
+        for key, old, value in zip(hashes, self._find(hashes), values.values(), strict=True):
             if value is None:
                 if old[0] not in (State.UNKNOWN, State.DELETED):
-                    entries[key] = bytes((State.DELETED,)) + old[1:]
+                    entries[key] = _DELETED + old[1:]
             elif old[0] == State.RELEASED and not self._takes_back:
                 continue
             elif old[0] != State.WRITTEN or not has_payload(old[1:], value):
-                entries[key] = bytes((State.WRITTEN,)) + mark_of(value)
+                new = _WRITTEN + mark_of(value)
+                entries |= {key: new} if new != old else {}
         self._save(entries)
+
+    def note_marks(self, database: int, keys: list[bytes], marks: list[bytes]) -> list[Name]:
+        """As ``note``, for keys that exist, with their marks. Returns those that were unknown or deleted."""
+        hashes = self._see(kernels.name_hashes(database, keys))
+        entries, wanted = self._find(hashes), [_WRITTEN + mark for mark in marks]
+        if entries == wanted:
+            return []
+        stays = None if self._takes_back else _RELEASED
+        differs = [old != new and old != stays for old, new in zip(entries, wanted, strict=True)]
+        self._append(kernels.framed_entries(list(compress(hashes, differs)), list(compress(wanted, differs))))
+        pairs = compress(zip(keys, entries, strict=True), differs)
+        return [(database, key) for key, old in pairs if old[:1] in (_UNKNOWN, _DELETED)]
 
     def leave(self, names: Collection[Name]) -> None:
         """Record that what the target has under these names is not the import's."""
@@ -145,52 +213,107 @@ class ImportedKeys:
 
     def note_seen(self, names: Iterable[Name]) -> None:
         """The target has these names."""
-        self._unseen.difference_update(map(_hash, names))
+        if self._seen is not None:
+            self._see(_hashes(names))
 
     def drop_unseen(self) -> None:
         """Call this once all keys were compared. The others count as deleted, so a client may create them."""
-        self._save({key: bytes((State.DELETED,)) + self._entries[key][1:] for key in self._unseen})
-        self._unseen = set()  # A set that was emptied keeps its memory.
+        if self._seen is not None:
+            with _temporary_errors():
+                for part, seen in zip(self._living_parts(), self._seen.parts(), strict=True):
+                    unseen = entries_in(kernels.entries_except(part, seen))
+                    self._save({entry[:HASH_BYTES]: _DELETED + entry[HASH_BYTES + 1 :] for entry in unseen})
+            self._end_seeing()
 
-    def _put(self, key: bytes, entry: bytes) -> None:
-        self._entries[key] = entry
-        self._unseen.discard(key)
-        self._deleted.pop(key, None)
-        if entry[0] == State.DELETED:
+    def shrink(self) -> None:
+        """Remove the entries that were replaced from the file, if those are many."""
+        if self._saved > 1.2 * self._needed + DELETED_MAX:
+            self._rewrite()
+
+    # ---- the table and the file
+
+    def _find(self, hashes: list[bytes]) -> list[bytes]:
+        """The state and the mark of each."""
+        try:
+            entries = self._table.find(hashes)
+        except OSError as error:
+            raise _no_room(error) from None
+        return [
+            entry if entry and (entry[0] != _DELETED[0] or key in self._deleted) else _UNKNOWN
+            for key, entry in zip(hashes, entries, strict=True)
+        ]
+
+    def _see(self, hashes: list[bytes]) -> list[bytes]:
+        if self._seen is not None:
+            with _temporary_errors():
+                self._seen.add(_all_as(hashes, b""))
+        return hashes
+
+    def _end_seeing(self) -> None:
+        if self._seen is not None:
+            self._seen.close()
+            self._seen = None
+
+    def _living_parts(self) -> Iterator[bytes]:
+        """The entries that are not deleted."""
+        with _temporary_errors():
+            for part in self._table.parts():
+                _, deleted = kernels.whole_entries(part, len(_STATES), State.DELETED)
+                yield kernels.entries_except(part, _all_as(deleted, b"")) if deleted else part
+
+    def _add(self, framed: bytes) -> None:
+        with _temporary_errors():
+            self._table.add(framed)
+        for key in kernels.whole_entries(framed, len(_STATES), State.DELETED)[1]:
             self._deleted[key] = None
+            self._deleted.move_to_end(key)
             if len(self._deleted) > DELETED_MAX:
-                del self._entries[self._deleted.popitem(last=False)[0]]
+                self._deleted.popitem(last=False)
 
     def _save(self, entries: Mapping[bytes, bytes], *, durably: bool = False) -> None:
-        for key, entry in entries.items():
-            self._put(key, entry)
-        if not (entries and self.is_saved):
+        self._append(kernels.framed_entries(list(entries), list(entries.values())), durably=durably)
+
+    def _append(self, framed: bytes, *, durably: bool = False) -> None:
+        if not framed:
             return
-        self._saved += len(entries)
-        if self._saved > 3 * len(self._entries) + DELETED_MAX:
+        self._add(framed)
+        if not self.is_saved:
+            return
+        self._saved += len(framed)
+        if self._saved > 4 * self._needed + 50 * DELETED_MAX:
             self._rewrite()
             return
         with self._disk_errors(), self._path.open("ab") as file:
-            file.write(b"".join(key + entry for key, entry in entries.items()))
+            file.write(framed)
             if durably:
                 file.flush()
                 sync(file.fileno())
 
-    def _start_with(self, entries: dict[bytes, bytes]) -> None:
-        self._entries = entries
+    def _start_with(self, parts: Iterable[bytes]) -> None:
+        table, is_empty = EntryTable(), True
+        with _temporary_errors():
+            for part in filter(None, parts):
+                table.add(part)
+                is_empty = False
+        self.close()
+        self._table, self._seen = table, None if is_empty else EntryTable()
         self._deleted.clear()
-        self._unseen = set(entries)
         self.has_names = self.has_values = True
         if self.is_saved:
             self._rewrite()
 
     def _rewrite(self) -> None:
-        content = bytearray(_HEADER)
-        for key, entry in self._entries.items():
-            content += key + entry
-        with self._disk_errors():
-            write_atomically(self._path, bytes(content), 0o600)
-        self._saved, self.has_names, self.has_values = len(self._entries), True, True
+        entries = self._find(hashes := list(self._deleted))
+        deleted = {key: entry for key, entry in zip(hashes, entries, strict=True) if entry[0] == State.DELETED}
+        with self._disk_errors(), TempFile(self._path.with_name(f"{self._path.name}.tmp"), 0o600) as file:
+            file.write(_HEADER)
+            for part in self._living_parts():
+                file.write(part)
+            file.write(kernels.framed_entries(list(deleted), list(deleted.values())))
+            file.sync()
+            self._saved = self._needed = os.fstat(file.descriptor).st_size
+            file.replace(self._path)
+        self.has_names = self.has_values = True
 
     @contextmanager
     def _disk_errors(self) -> Iterator[None]:
@@ -198,3 +321,15 @@ class ImportedKeys:
             yield
         except OSError as error:
             raise Failure(f"the imported keys cannot be recorded in {self._path}: {error.strerror}") from None
+
+
+@contextmanager
+def _temporary_errors() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise _no_room(error) from None
+
+
+def _no_room(error: OSError) -> Failure:
+    return Failure(f"the imported keys cannot be recorded in {gettempdir()}: {error.strerror} (TMPDIR selects it)")

@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Awaitable, Callable
 
 from ..address import Address
+from .changes import Name
 from .imported_keys import State
 from .primary import Primary
 from .rounds import Rounds
 from .target import Target
+
+#: Compares keys of a database, and returns those that are not equal.
+Sift = Callable[[int, list[bytes]], Awaitable[list[Name]]]
 
 
 class KeyScan:
@@ -23,17 +28,24 @@ class KeyScan:
         self._places: deque[Address | None] = deque([None, *target.places_of(primary.scope)])  #: None is the source
         self._databases: list[int] | None = None  #: those that are left at the first place
         self._cursor = b"0"
+        self._page: tuple[int, list[bytes]] = 0, []  #: a database, and keys of the source that are not yet sifted
 
     @property
     def is_done(self) -> bool:
-        return not self._places
+        return not (self._places or self._page[1])
 
     def skip(self) -> None:
         """Scan no more keys."""
         self._places.clear()
 
-    async def step(self, rounds: Rounds) -> None:
-        """Add the next few keys to the running round. After SourceChanged it can be called again. Raises Failure."""
+    async def step(self, rounds: Rounds, sift: Sift, count: int) -> None:
+        """Scan the next few keys, or sift so many, and add those that may differ to the running round. After
+        SourceChanged it can be called again. Raises Failure."""
+        database, keys = self._page
+        if keys:
+            rounds.add(await sift(database, keys[:count]))
+            del keys[:count]
+            return
         place = self._places[0]
         if self._databases is None:
             self._databases = await (self._target.databases(place) if place else self._primary.databases())
@@ -41,15 +53,23 @@ class KeyScan:
             self._places.popleft()
             self._databases = None
             return
-        at = self._cursor, self._databases[0]
-        cursor, names = await (self._target.scan(place, *at) if place else self._primary.scan(*at))
-        names = list(filter(self._primary.owns, names))
+        at = _, database = self._cursor, self._databases[0]
+        cursor, keys = await (self._target.scan(place, *at) if place else self._primary.scan(*at))
+        keys = self._primary.owned(keys)
         if place:
-            lacking = await self._primary.lacking(names)
-            names = [name for name in lacking if self._imported.state(name) not in (State.UNKNOWN, State.RELEASED)]
-            self._imported.note_seen(set(lacking).difference(names))
-            self.kept += len(lacking) - len(names)
-        rounds.add(names)
+            rounds.add(self._imported_among(database, await self._primary.lacking(database, keys)))
+        else:
+            self._page = database, keys
         self._cursor = cursor
         if cursor == b"0":
             del self._databases[0]
+
+    def _imported_among(self, database: int, keys: list[bytes]) -> list[Name]:
+        """Those of the keys that only the target has which the import may have to delete. The others are kept."""
+        imported: list[Name] = []
+        kept: list[Name] = []
+        for key, state in zip(keys, self._imported.states(database, keys), strict=True):
+            (kept if state in (State.UNKNOWN, State.RELEASED) else imported).append((database, key))
+        self._imported.note_seen(kept)
+        self.kept += len(kept)
+        return imported

@@ -20,7 +20,8 @@ import trio
 from ..exits import Failure
 from .changes import INDEXES, LIBRARIES, Name, shown
 from .imported_keys import ImportedKeys, State
-from .reading import Value, equal_at
+from .marks import equal_at
+from .reading import Value
 
 #: The milliseconds by which clocks may differ: a key that expires so soon may be gone on one side already.
 SOON: Final = 5000
@@ -80,6 +81,12 @@ class Permit:
     def may_conflict(self, name: Name, there: Value | None) -> bool:
         """Whether the source's value under this name can stop a copy."""
         return there is not None or not self.imported.has_names or self.imported.state(name) is not State.UNKNOWN
+
+    def may_conflict_among(self, database: int, keys: list[bytes], payloads: list[object]) -> list[int]:
+        """The same for many keys, of which the target has those with a payload. Returns their indexes."""
+        pairs = enumerate(zip(payloads, self.imported.states(database, keys), strict=True))
+        has_names = self.imported.has_names
+        return [at for at, (there, state) in pairs if there is not None or not has_names or state is not State.UNKNOWN]
 
     def has_created(self, index: Name) -> bool:
         """Whether a search index that the target has is the import's. Indexes are not compared."""

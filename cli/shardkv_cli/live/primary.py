@@ -13,7 +13,8 @@ from ..access import Access
 from ..client import Reply
 from ..cluster.view import parse_nodes
 from ..exits import Failure
-from .changes import Name, Step
+from .bulk import Readings, read_keys, read_times
+from .changes import Name, Step, by_database
 from .feed import PATIENCE, PAUSE, Feed
 from .patience import Patience
 from .reading import GONE, Value, place_in, steps_for, values_in
@@ -22,6 +23,7 @@ from .servers import (
     Answer,
     RequestBatch,
     Servers,
+    answer_of,
     error_in,
     is_sound,
     is_temporary,
@@ -53,6 +55,11 @@ class Primary:
     def owns(self, name: Name) -> bool:
         """A primary also has keys of other slots while it imports them, or until it has deleted them."""
         return self.scope is None or key_slot(name[1]) in self.scope
+
+    def owned(self, keys: list[bytes]) -> list[bytes]:
+        """Those of these keys that it ``owns``."""
+        scope = self.scope
+        return keys if scope is None else [key for key in keys if key_slot(key) in scope]
 
     async def ask(self, *steps: Step) -> list[Reply]:
         """Its replies."""
@@ -90,16 +97,22 @@ class Primary:
         (info,) = await self.ask((0, [b"INFO", b"keyspace"]))
         return sorted(keys_by_database(text_of(info)))
 
-    async def scan(self, cursor: bytes, database: int) -> tuple[bytes, list[Name]]:
+    async def scan(self, cursor: bytes, database: int) -> tuple[bytes, list[bytes]]:
         """The next cursor, and a page of its keys."""
         info, page = await self.ask(_INFO, (database, [b"SCAN", cursor, b"COUNT", b"%d" % SCAN_COUNT]))
         await self._offset_in(info)
-        return page_in([page], database, self._feed.address)
+        return page_in([page], self._feed.address)
 
-    async def lacking(self, names: Sequence[Name]) -> list[Name]:
+    async def lacking(self, database: int, keys: list[bytes]) -> list[bytes]:
         """Those of these keys that do not exist. Raises SlotsMoved if another shard may have one."""
-        replies = await self.ask(*((database, [b"PEXPIRETIME", key]) for database, key in names))
-        return [name for name, reply in zip(names, replies, strict=True) if reply == GONE]
+        times = await read_times(await self._found(), database, keys)
+        if set(map(type, times)) - {int}:
+            await self._sound(answer_of(times))
+        return [key for key, time in zip(keys, times, strict=True) if time == GONE] if GONE in times else []
+
+    async def read_many(self, database: int, keys: list[bytes], requests: list[bytes]) -> tuple[Readings, int]:
+        """The values of keys, and an offset after them. ``requests``: see ``read_keys``."""
+        return await read_keys(await self._found(), database, keys, requests), await self.offset()
 
     async def read(self, names: Sequence[Name]) -> dict[Name, tuple[Value | None, int]]:
         """The values of keys, each with an offset. A value is valid unless its key has changed between that offset and
@@ -125,8 +138,9 @@ class Primary:
         """Raises SlotsMoved if it has deleted one of these keys because another shard has it now. It then redirects, or
         finds the key there if it has ``cluster-proxy``."""
         names = [] if self.scope is None else list(filter(self.owns, deleted))
-        if names and await self.lacking(names) != names:
-            await self.confirm_slots()
+        for database, keys in by_database(names).items():
+            if await self.lacking(database, keys) != keys:
+                await self.confirm_slots()
 
     async def confirm_slots(self) -> None:
         """Make sure that it still has exactly its slots, or follow its successor. Raises SlotsMoved."""

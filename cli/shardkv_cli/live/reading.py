@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import cache
-from time import time as unix_time
 from typing import Any, Final, NamedTuple, TypeAlias
 
 from shardkv.commands.server.digest import digest_value
@@ -82,24 +81,7 @@ def place_in(info: Reply, server: object) -> tuple[str, int]:
         raise Failure(f"{server} does not report its replication offset") from None
 
 
-def same(one: bytes, other: bytes) -> bool:
-    """Whether two payloads of DUMP hold the same value, however each server has packed it."""
-    return equal_at(0, Value(one, -1), Value(other, -1))
-
-
-def equal_at(time: float, one: Value | None, other: Value | None) -> bool:
-    """Whether two keys have the same value and expiry times at this Unix time in milliseconds. Raises Failure."""
-    if one and other and one.expires_at == other.expires_at and one.payload[:-FOOTER] == other.payload[:-FOOTER]:
-        return True
-    return _content_at(time, one) == _content_at(time, other)
-
-
-def equal_ones(values: Values, found: Values) -> Values:
-    """Those of the keys that were ``found`` on the target that have the source's ``values`` now."""
-    return {name: there for name, there in found.items() if equal_at(unix_time() * 1000, values[name], there)}
-
-
-def _content_at(time: float, value: Value | None) -> object:
+def content_at(time: float, value: Value | None) -> object:
     """What is compared of a key, or None if it has expired."""
     if value is None or 0 <= value.expires_at <= time:
         return None

@@ -6,11 +6,12 @@ from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass, field
-from typing import Final, TypeAlias, TypeGuard
+from typing import Any, Final, TypeAlias, TypeGuard
 
 import trio
 
 from shardkv.errors import ReplyError
+from shardkv.keyspace.slots import key_slot
 
 from ..access import Access
 from ..address import Address
@@ -29,7 +30,7 @@ _PASSING: Final = frozenset(
 )
 #: How long a node may take to list the cluster's nodes, before another one is asked.
 VIEW_SECONDS: Final = 5.0
-SCAN_COUNT: Final = 500
+SCAN_COUNT: Final = 2000
 #: Requests that are sent before their replies are read.
 PORTION: Final = 4000
 
@@ -73,6 +74,12 @@ def is_sound(answer: Answer) -> TypeGuard[list[Reply]]:
     return not error_in(answer)
 
 
+def answer_of(replies: Sequence[Reply | Failure]) -> Answer:
+    """The result that consists of these replies of ``send_encoded``."""
+    failures = [reply for reply in replies if isinstance(reply, Failure)]
+    return failures[0] if failures else [reply for reply in replies if not isinstance(reply, Failure)]
+
+
 def _replies_in(answer: Answer, command: str, place: object) -> list[Reply]:
     """Raises Failure for an error."""
     if is_sound(answer):
@@ -98,6 +105,17 @@ class _Line:
     stack: AsyncExitStack
     database: int | None = 0
     databases: set[int] = field(default_factory=lambda: {0})
+
+
+async def _select(line: _Line, database: int) -> None:
+    """Raises Failure."""
+    if isinstance(reply := await line.client.call("SELECT", database), ReplyError):
+        place = line.client.address
+        if is_temporary([reply]):
+            raise Failure(f"{place} answered SELECT with: {reply.text}")
+        raise IncompatibleTarget(f"{place} has no database {database}, in which the source has keys: {reply.text}")
+    line.databases.add(database)
+    line.database = database
 
 
 @dataclass(slots=True)
@@ -149,14 +167,7 @@ class Servers:
     async def _deliver(self, place: Address, parcels: Sequence[RequestBatch]) -> list[Answer]:
         line = await self._line(place)
         for database in {database for parcel in parcels for database, _ in parcel.steps} - line.databases:
-            if isinstance(reply := await line.client.call("SELECT", database), ReplyError):
-                if is_temporary([reply]):
-                    raise Failure(f"{place} answered SELECT with: {reply.text}")
-                raise IncompatibleTarget(
-                    f"{place} has no database {database}, in which the source has keys: {reply.text}"
-                )
-            line.databases.add(database)
-            line.database = database
+            await _select(line, database)
         requests: list[Sequence[bytes]] = []
         wanted: list[list[int]] = []
         for parcel in parcels:
@@ -180,6 +191,48 @@ class Servers:
             _of_transaction(replies, places) if parcel.together else [replies[at] for at in places]
             for parcel, places in zip(parcels, wanted, strict=True)
         ]
+
+    async def send_encoded(
+        self, database: int, keys: list[bytes], requests: list[bytes], count: int
+    ) -> list[list[Any]]:
+        """Send so many encoded requests for each key to its owner. Returns a list of all keys' first replies, one of
+        their second replies, and so on. A Failure stands for a reply that is unknown."""
+        if not self.clustered:
+            replies = await self._exchange(self.address, database, requests, count)
+            return [replies[first::count] for first in range(count)]
+        columns: list[list[Any]] = [[None] * len(keys) for _ in range(count)]
+        places = list(map(self.owners.get, map(key_slot, keys)))
+        heaps: dict[int, list[int]] = defaultdict(list)
+        for at, identity in enumerate(map(id, places)):  # An address is slow to hash, and each owner has one.
+            heaps[identity].append(at)
+
+        async def deliver(chosen: list[int]) -> None:
+            if (place := places[chosen[0]]) is None:
+                replies = [Failure(f"slot {key_slot(keys[chosen[0]])} is not covered")] * (count * len(chosen))
+            else:
+                replies = await self._exchange(place, database, [requests[at] for at in chosen], count)
+            for first, column in enumerate(columns):
+                for at, reply in zip(chosen, replies[first::count], strict=True):
+                    column[at] = reply
+
+        async with trio.open_nursery() as nursery:
+            for chosen in heaps.values():
+                nursery.start_soon(deliver, chosen)
+        return columns
+
+    async def _exchange(self, place: Address, database: int, requests: list[bytes], count: int) -> list[Any]:
+        if not requests:
+            return []
+        try:
+            line = await self._line(place)
+            if line.database != database:
+                await _select(line, database)
+            return await line.client.exchange(b"".join(requests), count * len(requests))
+        except IncompatibleTarget:
+            raise
+        except Failure as failure:
+            await self._drop(place)
+            return [failure] * (count * len(requests))
 
     async def _line(self, place: Address) -> _Line:
         line = self._lines.get(place)
@@ -231,10 +284,10 @@ class Servers:
         answer = await self.send_to(place, [(0, [b"INFO", b"keyspace"])])
         return sorted(keys_by_database(text_of(_replies_in(answer, "INFO", place)[0])))
 
-    async def scan(self, place: Address, cursor: bytes, database: int) -> tuple[bytes, list[Name]]:
+    async def scan(self, place: Address, cursor: bytes, database: int) -> tuple[bytes, list[bytes]]:
         """A page of the keys that one primary has. Raises Failure."""
         answer = await self.send_to(place, [(database, [b"SCAN", cursor, b"COUNT", b"%d" % SCAN_COUNT])])
-        return page_in(answer, database, place)
+        return page_in(answer, place)
 
     async def aclose(self) -> None:
         """End all connections."""
@@ -254,10 +307,10 @@ def ids_of(info: str, nodes: str = "") -> set[str]:
     return {each for each in ids if each.strip("0")} | {line.id for line in parse_nodes(nodes)}
 
 
-def page_in(answer: Answer, database: int, place: object) -> tuple[bytes, list[Name]]:
+def page_in(answer: Answer, place: object) -> tuple[bytes, list[bytes]]:
     """The cursor and the keys that SCAN has answered. Raises Failure."""
     cursor, keys = _replies_in(answer, "SCAN", place)[0]  # type: ignore[misc]  # as SCAN answers
-    return cursor, [(database, key) for key in keys]  # type: ignore[misc, return-value, union-attr]  # names
+    return cursor, keys  # type: ignore[return-value]  # as above
 
 
 async def reach(address: Address, access: Access) -> Servers:

@@ -9,8 +9,6 @@ from typing import Final
 
 import trio
 
-from shardkv.keyspace.slots import key_slot
-
 from ..access import Access
 from ..exits import Failure
 from ..module_data import requests_for
@@ -24,12 +22,10 @@ from .feed import PAUSE, Feed, Snapshot
 from .permit import Permit
 from .primary import Primary, SourceChanged
 from .replay import Replay
-from .servers import PORTION, RequestBatch, Servers
-from .snapshot import Restores
+from .servers import Servers
+from .snapshot import Portion, Restores
 from .target import Target
 
-#: The approximate bytes of values in flight to the target.
-PORTION_BYTES: Final = 4 << 20
 #: How often a shard looks whether the others have finished their examination.
 POLL_SECONDS: Final = 0.05
 #: How long a run that ends may take to record the results of its last changes.
@@ -192,26 +188,20 @@ class ShardImporter:
         self.replay.restart(snapshot, restores.selected)
         await self._examine()
         self._emptied = self.permit.emptied
-        parcels: list[RequestBatch] = []
-        size = 0
-        for name, request in chain(first, entries):
-            if not self._primary.owns(name):
-                continue
-            parcels.append(RequestBatch(key_slot(name[1]), [(name[0], request)], names=[name]))
-            size += len(request[3])
-            if len(parcels) >= PORTION or size >= PORTION_BYTES:
-                await self._restore(parcels)
-                parcels, size = [], 0
-        await self._restore(parcels)
+        for portion in chain(first, entries):
+            await self._restore(portion)
         for code in restores.libraries:
             await define(self._target, (0, [b"FUNCTION", b"LOAD", b"REPLACE", code]))
         await define_indexes(self._target, requests_for(restores.module_data, replace=False))
         self.comparison.start_over()  # That also finds the keys of an earlier copy that the source has deleted since.
         self.replay.copying = False
 
-    async def _restore(self, parcels: list[RequestBatch]) -> None:
+    async def _restore(self, portion: Portion) -> None:
         """Send the snapshot's keys. Those that somebody else has written on the target are in doubt."""
-        for name in await self._target.restore(parcels):
+        database, keys, requests = portion
+        if len(owned := self._primary.owned(keys)) < len(keys):
+            keys, requests = owned, list(map(dict(zip(keys, requests, strict=True)).__getitem__, owned))
+        for name in await self._target.restore(database, keys, requests):
             self.replay.doubt(name)
-        self.copied += len(parcels)
+        self.copied += len(keys)
         self.replay.hold_back()

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping, Sequence
+from itertools import compress
 from typing import Final
 
 import trio
 
 from shardkv.keyspace.slots import key_slot
+from shardkv.resp.parser import RequestParser
 
 from ..address import Address
 from ..client import Reply
@@ -72,16 +74,19 @@ class Target:
         self.distrusted = True
         await self.servers.refresh_topology()
 
-    async def restore(self, parcels: Sequence[RequestBatch]) -> list[Name]:
+    async def restore(self, database: int, keys: list[bytes], requests: list[bytes]) -> list[Name]:
         """Send a snapshot's keys until that succeeds, and return those that the gate has refused. Raises Failure on a
         permanent error."""
         refused: list[Name] = []
-        while parcels:
-            answers = await self.gate.send(parcels, restores=True)
-            refused += [each.names[0] for each, answer in zip(parcels, answers, strict=True) if answer is OWN_DATA]
-            answers = [[] if answer is OWN_DATA else answer for answer in answers]
-            await self.back_off(parcels, answers)
-            parcels = [parcel for parcel, answer in zip(parcels, answers, strict=True) if error_in(answer)]
+        while failed := await self.gate.restore(database, keys, requests):
+            refused += [(database, key) for key, answer in failed.items() if answer is OWN_DATA]
+            again = [failed.get(key, OWN_DATA) is not OWN_DATA for key in keys]
+            if not any(again):
+                break
+            keys, requests = list(compress(keys, again)), list(compress(requests, again))
+            (words,) = RequestParser().feed(requests[0])
+            await self._tolerate(failed[keys[0]], (database, words), self._writing)
+        self._writing.renew()
         return refused
 
     async def back_off(self, parcels: Sequence[RequestBatch], answers: Sequence[Answer]) -> None:
@@ -209,7 +214,7 @@ class Target:
             await self._tolerate_in_scan(failure)
             return []
 
-    async def scan(self, place: Address, cursor: bytes, database: int) -> tuple[bytes, list[Name]]:
+    async def scan(self, place: Address, cursor: bytes, database: int) -> tuple[bytes, list[bytes]]:
         """The next cursor and a page of a primary's keys. An error ends the scan, and the target is distrusted."""
         try:
             return await self.servers.scan(place, cursor, database)
@@ -226,7 +231,7 @@ class Target:
             for database in await self.databases(place):
                 cursor = b""
                 while cursor != b"0":
-                    cursor, names = await self.scan(place, cursor or b"0", database)
-                    if any(map(is_wanted, names)):
+                    cursor, keys = await self.scan(place, cursor or b"0", database)
+                    if any(is_wanted((database, key)) for key in keys):
                         return True
         return False

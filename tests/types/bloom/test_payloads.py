@@ -7,7 +7,7 @@ from random import Random
 from struct import pack
 
 import pytest
-from shardkv_cli.live.reading import same
+from shardkv_cli.live.marks import same
 
 from shardkv.persist.rdb.module_codec import module_id
 from shardkv.persist.rdb.payload import sealed

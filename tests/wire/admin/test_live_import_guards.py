@@ -193,7 +193,7 @@ def test_the_record_does_not_grow_with_keys_that_come_and_go(tmp_path: Path, mon
     with path.open("ab") as file:
         file.write(b"torn")
     (later := ImportedKeys(path)).load()
-    assert (len(later), later.fits((0, b"stays"), text_value(b"1"), 0)) == (1, True)
+    assert (later.exceeds(0), later.exceeds(1), later.fits((0, b"stays"), text_value(b"1"), 0)) == (True, False, True)
 
 
 def test_two_imports_do_not_share_a_position_file(run: Import, tmp_path: Path) -> None:

@@ -114,7 +114,7 @@ def test_a_replica_follows_and_keeps_its_data_when_a_path_hash_comes() -> None:
 
 
 def test_an_import_names_a_path_hash_before_it_copies_a_key() -> None:
-    assert [name for name, _ in Restores(BytesIO(snapshot(KEY)))] == [(0, b"k")]
+    assert [portion[:2] for portion in Restores(BytesIO(snapshot(KEY)))] == [(0, [b"k"])]
     with pytest.raises(Failure, match=r"path hash.*tree"):
         next(iter(Restores(BytesIO(snapshot(KEY, PATH_HASH)))))
 

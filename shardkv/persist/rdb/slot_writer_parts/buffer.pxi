@@ -1,4 +1,4 @@
-# A buffer that grows as bytes are appended; part of slot_writer.pyx.
+# A buffer that grows as bytes are appended; part of slot_writer.pyx, key_cutter.pyx and plain_content.pyx.
 
 cdef struct Buffer:
     char *start
