@@ -11,8 +11,9 @@ migration was bringing or had taken away, so the layout lists the slots that cou
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Final
@@ -21,13 +22,14 @@ import click
 import trio
 
 from ..access import Access
-from ..address import Address, address_word
+from ..address import Address, address_words
 from ..client import connect
 from ..exits import Failure, run
 from ..files.backup_folder import DraftFiles, finish_replacing, keep_aside, keys_of, locked, why_keep
 from ..files.backup_manifest import LAYOUT, NEW_LAYOUT, Summary, lacking_slots, name_of, read_manifest
 from ..files.backup_manifest import former_files as former_files
 from ..files.backup_manifest import saved_slots as saved_slots
+from ..files.backup_series import kept_in, next_folder, remove_leftovers, thin_out
 from ..files.check_backup import snapshots_in
 from ..files.snapshot_contents import read_contents, size_and_checksum
 from ..render import Progress, errors_as_json, finish, show
@@ -44,6 +46,7 @@ ROUNDS: Final = 5
 SETTLE_SECONDS: Final = 1.0
 #: A backup warns if the one that it replaces has more than so many times its keys.
 FAR_FEWER: Final = 2
+_ADDRESS: Final = re.compile(r"[a-z]+:/.*|[^/:]+:\d+|\[.*\]:\d+")
 _TORN: Final = "Warning: the shards could not be saved at one moment, so the backup may have half of a transaction."
 
 
@@ -97,48 +100,116 @@ def drafted(folder: Path) -> Iterator[Draft]:
 
 
 @click.command("backup")
-@click.argument("address", type=address_word, metavar="HOST:PORT")
+@click.argument("addresses", nargs=-1, required=True, type=address_words, metavar="HOST:PORT...")
 @click.argument("folder", type=click.Path(path_type=Path, file_okay=False))
+@click.option(
+    "--keep",
+    type=click.IntRange(min=1),
+    metavar="N",
+    help="Save to a new dated folder in FOLDER, and then delete all but the last N whole backups there. The last one "
+    "from before the keys fell by half always stays.",
+)
 @changing_options
-def backup(address: Address, folder: Path, yes: bool, dry_run: bool, access: Access, as_json: bool) -> None:
+def backup(
+    addresses: tuple[tuple[Address, ...], ...],
+    folder: Path,
+    keep: int | None,
+    yes: bool,
+    dry_run: bool,
+    access: Access,
+    as_json: bool,
+) -> None:
     """Save a snapshot of every primary of the cluster of HOST:PORT to FOLDER.
 
-    Includes all databases and functions; load it with restore. An earlier backup in FOLDER is replaced once the new one
-    is complete. If it has more slots or is of another cluster, it is kept in a subfolder. Primaries whose slots change
-    meanwhile are saved again; if that does not end, the command fails.
+    Includes all databases and functions; load it with restore. Of several addresses, the first that answers is used.
+    An earlier backup in FOLDER is replaced once the new one is complete. If it has more slots or is of another cluster,
+    it is kept in a subfolder. Primaries whose slots change meanwhile are saved again; if that does not end, the command
+    fails.
     """
-    with errors_as_json(as_json, command="backup", result="failed"):
-        seen = run(lambda: look(address, access, sound=False))
+    if len(addresses) > 1 and _ADDRESS.fullmatch(str(folder)) and not folder.exists():
+        raise click.UsageError(
+            f"give a FOLDER after the addresses; for a folder of that name, write {folder.absolute()}"
+        )
+    with errors_as_json(as_json, command="backup", result="failed"), ExitStack() as stack:
+        seen = run(lambda: _look_at_any([address for some in addresses for address in some], access))
         names = [file_of(node) for node in heads_of(seen)]
-        former = former_files(folder)
+        former = [] if keep else former_files(folder)
         shards = run(lambda: _shard_ids(seen, access))
         if dry_run:
             finish("backup", "planned", as_json, "Would write:\n  " + "\n  ".join(names), files=names)
             return
-        if former or any((folder / name).exists() for name in (*names, NEW_LAYOUT)):
+        if keep:
+            folder = _begin_in_series(folder, stack)
+        elif former or any((folder / name).exists() for name in (*names, NEW_LAYOUT)):
             confirmed(f"There is a backup in {folder} already: replace it?", yes=yes)
-        with drafted(folder) as draft:
-            seen, sizes = run(lambda: fetch(address, draft, access, quiet=as_json))
-            names, total = list(sizes), sum(sizes.values())
-            more = {
-                node.line.id: {"snapshot": asdict(draft.summary(node)), "shard": shards.get(node.line.id)}
-                for node in heads_of(seen)
-            }
-            manifest = [node | more.get(str(node["name"]), {}) for node in layout(seen)]
-            with draft.opened(LAYOUT) as target:
-                target.write(json.dumps(manifest, indent=2).encode() + b"\n")
-            warnings, keys_before = [], keys_of(folder)
-            if reason := _why_keep(folder, seen, shards):
-                warnings.append(f"the earlier backup {reason}, so it is kept in {keep_aside(folder)}")
-            draft.settle()
-            if not reason and FAR_FEWER * (keys := keys_of(folder)) < keys_before:
-                warnings.append(f"this backup has {keys} key(s), and has replaced one with {keys_before}")
-            warnings += filter(None, [lacking_slots(read_manifest(folder) or ())])
-    if others := [name for name in snapshots_in(folder) if name not in names]:
-        warnings.append(f"restore refuses {folder} while it also has {', '.join(others)}")
+        sizes, warnings = _save(seen.asked, folder, shards, access, quiet=as_json)
+        line = f"{len(sizes)} snapshot(s), {sum(sizes.values())} bytes, in {folder}."
+        series = _end_in_series(folder, keep, warnings) if keep else {}
     show(*(f"Warning: {warning}." for warning in warnings), err=True)
-    line = f"{len(names)} snapshot(s), {total} bytes, in {folder}."
-    finish("backup", "done", as_json, line, files=names, warnings=warnings)
+    for name in ("deleted", "kept"):
+        line += f" {name.title()}: {', '.join(series[name])}." if series.get(name) else ""
+    finish("backup", "done", as_json, line, files=list(sizes), warnings=warnings, folder=str(folder), **series)
+
+
+async def _look_at_any(addresses: Sequence[Address], access: Access) -> Survey:
+    """The cluster as the first node sees it that allows a backup. Raises Failure."""
+    reasons = []
+    for address in addresses:
+        try:
+            heads_of(seen := await look(address, access, sound=False))
+        except Failure as failure:
+            if len(addresses) == 1:
+                raise
+            reasons.append(failure.message)
+        else:
+            return seen
+    raise Failure("; ".join(dict.fromkeys(reasons)) or "no address is given")
+
+
+def _begin_in_series(home: Path, stack: ExitStack) -> Path:
+    """Lock the folder of dated backups, and make a new one there. Raises Failure."""
+    with disk_errors(home):
+        home.mkdir(parents=True, exist_ok=True)
+        stack.enter_context(locked(home))
+        remove_leftovers(home)
+        (folder := next_folder(home)).mkdir(0o700)
+        stack.callback(remove_leftovers, home)
+    return folder
+
+
+def _end_in_series(folder: Path, count: int, warnings: list[str]) -> dict[str, list[str]]:
+    """Delete older backups. Returns their names, and those of the backups that always stay. Raises Failure."""
+    try:
+        deleted, more = thin_out(folder, count)
+    except OSError as error:
+        raise Failure(f"{folder} is whole, but older backups cannot be deleted: {error}") from error
+    warnings += more
+    return {"deleted": [each.name for each in deleted], "kept": [each.name for each in kept_in(folder.parent)]}
+
+
+def _save(
+    address: Address, folder: Path, shards: Mapping[str, str], access: Access, *, quiet: bool
+) -> tuple[dict[str, int], list[str]]:
+    """Make a backup in a folder. Returns the size of each snapshot, and warnings. Raises Failure."""
+    with drafted(folder) as draft:
+        seen, sizes = run(lambda: fetch(address, draft, access, quiet=quiet))
+        more = {
+            node.line.id: {"snapshot": asdict(draft.summary(node)), "shard": shards.get(node.line.id)}
+            for node in heads_of(seen)
+        }
+        manifest = [node | more.get(str(node["name"]), {}) for node in layout(seen)]
+        with draft.opened(LAYOUT) as target:
+            target.write(json.dumps(manifest, indent=2).encode() + b"\n")
+        warnings, keys_before = [], keys_of(folder)
+        if reason := _why_keep(folder, seen, shards):
+            warnings.append(f"the earlier backup {reason}, so it is kept in {keep_aside(folder)}")
+        draft.settle()
+        if not reason and FAR_FEWER * (keys := keys_of(folder)) < keys_before:
+            warnings.append(f"this backup has {keys} key(s), and has replaced one with {keys_before}")
+        warnings += filter(None, [lacking_slots(read_manifest(folder) or ())])
+    if others := [name for name in snapshots_in(folder) if name not in sizes]:
+        warnings.append(f"restore refuses {folder} while it also has {', '.join(others)}")
+    return sizes, warnings
 
 
 async def _shard_ids(seen: Survey, access: Access) -> dict[str, str]:

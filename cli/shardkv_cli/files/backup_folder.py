@@ -20,7 +20,7 @@ from ..cluster.view import show_ranges, to_ranges
 from ..exits import Failure, Unchanged
 from .backup_manifest import LAYOUT, NEW_LAYOUT, PART, Entry, covered_slots, former_files, manifest_in, read_manifest
 
-_LOCK: Final = ".shardkv-backup.lock"
+LOCK: Final = ".shardkv-backup.lock"
 
 
 class DraftFiles:
@@ -81,7 +81,7 @@ def finish_replacing(folder: Path) -> None:
 def locked(folder: Path) -> Iterator[None]:
     """Keep other backups out of a folder, if its file system has such locks. The lock is on a file of its own, because
     a job may lock the folder itself. Raises OSError and Failure."""
-    path = folder / _LOCK
+    path = folder / LOCK
     with path.open("ab") as lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
