@@ -23,6 +23,7 @@ from .imported_keys import ImportedKeys, record_path
 from .permit import Permit, counted
 from .plan import ImportPlan, plan_import, usual_positions
 from .position import InUse, end_position, locked
+from .saved_values import SavedValues
 from .servers import reach
 from .shard_importer import ShardImporter
 from .source import Shard
@@ -65,15 +66,15 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
     print_lines(options.as_json, *_described(plan, source, to))
     if options.dry_run:
         permit = _permit(plan, path, replace=options.replace)
-        with closing(permit.imported):
-            run(lambda: predict_refusal(plan, outside, access, permit))
+        with closing(permit.imported), closing(SavedValues(None)) as saved:
+            run(lambda: predict_refusal(plan, outside, access, permit, saved))
         _warn_of_adopted(permit)
         finish("import", "planned", options.as_json, "Nothing was changed (--dry-run).", keys=plan.total)
         return
     confirmed(_question(plan, source, to, replace=options.replace), yes=options.yes)
 
     async def go() -> Following:
-        carriers = await _importers(plan, outside, access, permit)
+        carriers = await _importers(plan, outside, access, permit, saved)
         following = Following(carriers, outside, plan.position, path, display.update)
 
         def in_step(seen: ImportProgress) -> None:
@@ -87,13 +88,14 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
         plan = planned(path := _lock_one(paths(), locks))  # Another import may have run since the question.
         permit = _permit(plan, path, replace=options.replace)
         locks.callback(permit.imported.close)
+        saved = locks.enter_context(closing(SavedValues(path)))
         try:
             with Display(plan.total, quiet=options.as_json) as display:
                 following = run(go)
         finally:
             if permit.imported.is_saved:  # A run that is refused takes nothing over.
                 _warn_of_adopted(permit)
-        _conclude(following, source, to, path, options)
+        _conclude(following, source, to, path, options, saved.files)
 
 
 def _lock_one(paths: Sequence[Path], locks: ExitStack) -> Path:
@@ -130,7 +132,9 @@ def _permit(plan: ImportPlan, path: Path, *, replace: bool) -> Permit:
     return Permit(imported, replace, caught_up, set(position.servers), set(position.sources))
 
 
-def _conclude(following: Following, source: Address, to: Address, path: Path, options: ImportOptions) -> None:
+def _conclude(
+    following: Following, source: Address, to: Address, path: Path, options: ImportOptions, saved: Sequence[Path]
+) -> None:
     """Print the outcome. Raises Failure if the target is incomplete."""
     standing = following.standing
     complete = following.held if options.hold is not None else following.verified
@@ -157,6 +161,7 @@ def _conclude(following: Following, source: Address, to: Address, path: Path, op
         compared=standing.compared,
         differed=standing.differed,
         lag=lag,
+        **{"saved": list(map(str, saved))} if saved else {},
     )
 
 
@@ -197,10 +202,10 @@ def _moment(seen: ImportProgress, source: Address, to: Address, options: ImportO
 
 
 async def _importers(
-    plan: ImportPlan, outside: Access, access: Access, permit: Permit
+    plan: ImportPlan, outside: Access, access: Access, permit: Permit, saved: SavedValues
 ) -> list[tuple[Shard, ShardImporter]]:
     """One for each primary of the source, each with connections of its own."""
-    position, examination = plan.position, Examination(permit)
+    position, examination = plan.position, Examination(permit, saved)
     carriers = []
     for shard in plan.source.shards:
         part = position.part(shard.slots)
@@ -211,7 +216,6 @@ async def _importers(
             outside,
             shard.scope,
             place=(part.offset, part.database) if part else None,
-            earlier=position.reached,
             permit=permit,
             examination=examination,
         )

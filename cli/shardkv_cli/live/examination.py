@@ -6,10 +6,10 @@ Each shard reads its keys on both sides, and reports them here. None of them wri
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from enum import IntEnum
 
 from ..exits import Failure
 from .changes import LIBRARIES, Change, Name
-from .continuity import Continuity
 from .defining import AN_INDEX, LIST_LIBRARIES, indexes_of, libraries_in, libraries_of
 from .imported_keys import State
 from .marks import equal_at, equal_ones
@@ -17,26 +17,35 @@ from .older_records import presume_definitions
 from .permit import Permit, Verdict, counted, refusal, soon
 from .primary import Primary
 from .reading import Value, Values, text_value
+from .saved_values import SavedValues
 from .target import Target
+
+
+class Occasion(IntEnum):
+    """Why a primary of the source may differ from what was imported. The greatest calls for the most care."""
+
+    RESUMED = 0  #: its stream goes on, so the differences are later writes
+    COPIED = 1  #: it is copied again or has a new replication id, so the target's values are saved first
+    EMPTIED = 2  #: it has come back without its past, so the import stops before it deletes anything
 
 
 class Examination:
     """All shards share one."""
 
-    def __init__(self, permit: Permit) -> None:
+    def __init__(self, permit: Permit, saved: SavedValues) -> None:
         self.awaited: set[object] = set()  #: the shards that have not finished
         self._permit = permit
+        self._saved = saved
         self._conflicts: set[Name] = set()
         self._is_recognized = False  #: the target's ids or one of its values show that the import has written to it
         self._presumed: set[Name] = set()  #: the values that are the import's own only if the target is recognized
-        #: The imported keys whose last state only the target may have, with the continuity of their primary.
-        self._lost: dict[Name, Continuity] = {}
+        self._lost: set[Name] = set()  #: the imported keys that an emptied source lacks
         self._libraries: dict[Name, set[Value]] = {}  #: the target's
         #: Which of them each primary of the source is known to lack.
         self._lacking: dict[Primary, set[Name]] = {}
-        self._continuities: dict[Primary, Continuity] = {}
+        self._occasions: dict[Primary, Occasion] = {}
 
-    async def begin(self, primary: Primary, target: Target, keyless: Sequence[Change], continuity: Continuity) -> None:
+    async def begin(self, primary: Primary, target: Target, keyless: Sequence[Change], occasion: Occasion) -> None:
         """Look at what belongs to no shard. ``keyless``: the changes without keys that the shard holds back. Raises
         SourceChanged and Failure."""
         imported = self._permit.imported
@@ -52,10 +61,10 @@ class Examination:
             offered = {(LIBRARIES, title): text_value(code) for title, code in libraries_in(reply, "the source")}
             self._libraries = libraries
             self._lacking[primary] = libraries.keys() - offered.keys() if isinstance(reply, list) else set()
-            self._continuities[primary] = continuity
+            self._occasions[primary] = occasion
             for name, value in offered.items():
                 for there in libraries.get(name, [None]):
-                    self.judge({name: value}, {name: there}, continuity)
+                    self.judge({name: value}, {name: there}, occasion)
 
     async def _forget_if_emptied(self, target: Target, definitions: list[Name]) -> None:
         """A target that has none of the imported keys was flushed, or has restarted empty. The import begins anew."""
@@ -72,43 +81,36 @@ class Examination:
         if self._permit.imported.has_names:
             self._permit.adopted.update(new)
 
-    def judge(self, values: Values, found: Values, continuity: Continuity) -> Values:
+    def judge(self, values: Values, found: Values, occasion: Occasion) -> Values:
         """A primary of the source has ``values``, and the target has what was ``found``. Returns the equal ones."""
         equal = equal_ones(values, {name: found[name] for name in values})
         for name in values.keys() - equal.keys():
-            self._note_difference(name, values[name], found[name], continuity)
+            self._note_difference(name, values[name], found[name], occasion)
         self._is_recognized = self._is_recognized or any(equal.values())
         self._permit.note_adopted(name for name, there in equal.items() if there is not None)
         self._permit.imported.note(equal)
         return equal
 
-    def _note_difference(self, name: Name, value: Value | None, there: Value | None, continuity: Continuity) -> None:
+    def _note_difference(self, name: Name, value: Value | None, there: Value | None, occasion: Occasion) -> None:
         permit = self._permit
         is_marked = there is not None and permit.imported.fits(name, there, soon())
         self._is_recognized = self._is_recognized or is_marked
-        verdict = Verdict.LEAVE if permit.replace else permit.verdict(name, value, there)
+        verdict = permit.verdict(name, value, there)
         if verdict is Verdict.STOP:
             self._conflicts.add(name)
-        elif verdict is Verdict.WRITE:
-            if not (is_marked or equal_at(soon(), None, there)):
-                self._presumed.add(name)
-            if permit.caught_up and self._may_lose(name, value, there, continuity):
-                self._lost[name] = continuity
-
-    def _may_lose(self, name: Name, value: Value | None, there: Value | None, continuity: Continuity) -> bool:
-        """Whether copying the source's value may undo a write that the source no longer has."""
-        if continuity is Continuity.INTACT or equal_at(soon(), value, there):
-            return False
-        if continuity is Continuity.UNKNOWN:
-            return value is None
-        imported = self._permit.imported
-        is_back = imported.state(name) is State.DELETED and imported.fits(name, value, soon())
-        return is_back or not equal_at(soon(), None, there)
+        if verdict is not Verdict.WRITE:
+            return
+        if not (permit.replace or is_marked or equal_at(soon(), None, there)):
+            self._presumed.add(name)
+        if occasion and there is not None and permit.should_exist(name) and not equal_at(soon(), value, there):
+            self._saved.add(name, there)
+            if occasion is Occasion.EMPTIED and value is None and permit.caught_up and not permit.replace:
+                self._lost.add(name)
 
     def _judge_libraries_that_the_source_lacks(self) -> None:
         for name in set(self._libraries).intersection(*self._lacking.values()):
             for there in self._libraries[name]:
-                self._note_difference(name, None, there, max(self._continuities.values()))
+                self._note_difference(name, None, there, max(self._occasions.values()))
         self._libraries = {}
 
     def conclude(self) -> None:
@@ -117,15 +119,11 @@ class Examination:
         if conflicts := self._conflicts | (set() if self._is_recognized else self._presumed):
             raise refusal(conflicts)
         if self._lost:
-            cause = (
-                "has lost writes that were imported, in a restart or a failover"
-                if Continuity.SET_BACK in self._lost.values()
-                else "has restarted or is another server, and lacks keys that were imported"
-            )
             raise Failure(
-                f"the source {cause}. The target may have the last copy of {counted(self._lost)}. To import another "
-                "server, name another file with --position. To delete these keys or give them the source's values, "
-                "run the import again with --replace"
+                "the source has restarted without its data or its replication ID, or is another server. The target may "
+                f"have the last copy of {counted(self._lost)}. To import another server, name another file with "
+                "--position. To save these keys in a file and delete them, run the import again with --replace"
             )
+        self._saved.save()
         self._is_recognized = False
         self._presumed.clear()

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 
+from ..cluster.view import parse_info
 from .bulk import read_keys, reading_requests
 from .changes import Name
 from .comparison import Comparison
-from .continuity import Continuity, Reached, continuity_of
-from .examination import Examination
+from .examination import Examination, Occasion
 from .older_records import presume_keys
 from .reading import Value, Values
 from .replay import Replay
@@ -17,20 +17,16 @@ from .sieve import sift
 
 
 class Examiner:
-    """``earlier``: what the last run had reached, in any shard. Before a copy it does not wait for the stream.
-    Otherwise its work counts as the comparison of all keys."""
+    """Before a copy it does not wait for the stream. Otherwise its work counts as the comparison of all keys."""
 
-    def __init__(
-        self, examination: Examination, replay: Replay, comparison: Comparison, earlier: Sequence[Reached]
-    ) -> None:
+    def __init__(self, examination: Examination, replay: Replay, comparison: Comparison) -> None:
         self.examination = examination
         self._replay = replay
         self._comparison = comparison
         self._primary, self._target, self._permit = replay.primary, replay.target, replay.target.permit
-        self._earlier = earlier  #: what was reached before the examination that is open
-        self._is_open = True  #: the stream may be of a source that the import will refuse
+        self._history = replay.feed.history  #: the replication id of the last run or examination
         self._has_begun = False
-        self._continuity = Continuity.INTACT
+        self._occasion = Occasion.RESUMED
         self._source_ids: set[str] = set()
         examination.awaited.add(self)
 
@@ -39,21 +35,16 @@ class Examiner:
         """Whether this shard has yet to do its part."""
         return self in self.examination.awaited
 
-    @property
-    def reached(self) -> Sequence[Reached]:
-        """The last writes that the target may have."""
-        return self._earlier if self._is_open else [self._replay.parsed]
-
     def open(self) -> None:
         """Ask for an examination."""
-        self._earlier, self._is_open, self._has_begun = self.reached, True, False
+        self._has_begun = False
         self.examination.awaited.add(self)
         self._comparison.start_over()
 
     def close(self) -> None:
         """Call this once no shard is awaited. Raises Failure unless the import may write."""
         self.examination.conclude()
-        self._is_open = False
+        self._history = self._replay.feed.history
         self._permit.servers |= self._target.ids
         self._permit.sources |= self._source_ids
         self._permit.imported.complete()
@@ -74,14 +65,23 @@ class Examiner:
         replay, self._has_begun = self._replay, False
         await self._comparison.look_at_target()
         info = await self._primary.identity()
-        self._source_ids, self._continuity = ids_of(info), continuity_of(info, self.reached, self._permit.sources)
+        self._source_ids, self._occasion = ids_of(info), await self._occasion_for(info)
         if not replay.copying:  # An earlier run may have applied any change up to now.
             await replay.hold_back_until(replay.feed.history, await self._primary.offset())
-        await self.examination.begin(self._primary, self._target, replay.waiting, self._continuity)
-        # No key can stop a copy with --replace, or one into an empty target.
-        if replay.copying and (self._permit.replace or not await self._target.has_any(lambda _: True)):
+        await self.examination.begin(self._primary, self._target, replay.waiting, self._occasion)
+        # No key can stop a copy into an empty target, or a first one with --replace, and none has to be saved.
+        is_first = self._permit.replace and not self._permit.imported.exceeds(0)
+        if replay.copying and (is_first or not await self._target.has_any(lambda _: True)):
             self._comparison.scan.skip()
         self._has_begun = True
+
+    async def _occasion_for(self, info: str) -> Occasion:
+        """A server that keeps running also takes a new replication id when it frees its backlog."""
+        known = ids_of(info) & self._permit.sources
+        if not known or (known == {parse_info(info).get("run_id")} and not await self._primary.databases()):
+            return Occasion.EMPTIED
+        is_resumed = self._replay.feed.history == self._history and not self._replay.copying
+        return Occasion.RESUMED if is_resumed else Occasion.COPIED
 
     async def _sift(self, database: int, keys: list[bytes]) -> list[Name]:
         replay, history, requests = self._replay, self._replay.feed.history, reading_requests(keys)
@@ -116,4 +116,4 @@ class Examiner:
         values = {name: value for name, (value, _) in read.items()}
         self._comparison.adjust_batch(values)
         presume_keys(self._permit, values, self._replay.waiting)
-        return values, self.examination.judge(values, found, self._continuity)
+        return values, self.examination.judge(values, found, self._occasion)

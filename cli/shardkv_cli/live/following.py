@@ -195,15 +195,12 @@ class Following:
                 self._permit.sources.add(carrier.feed.history)
                 parts.append(Part(gauge.shard.slots, carrier.feed.history, *place))
         permit = self._permit
-        # A shard whose examination is open still reports an earlier offset for the others. The highest one counts.
-        reached = sorted(each for gauge in self._gauges for each in gauge.carrier.examiner.reached)
         self.position = replace(
             self.position,
             followed=permit.caught_up,
             parts=tuple(parts),
             servers=tuple(sorted(permit.servers)),
             sources=tuple(sorted(permit.sources)),
-            reached=tuple(dict(reached).items()),
             uncompared=(),
         )
         write_position(self._path, self.position)

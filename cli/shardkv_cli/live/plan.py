@@ -71,7 +71,6 @@ async def plan_import(source: Address, outside: Access, to: Address, access: Acc
         parts=earlier.parts if _fits(earlier, seen) else (),
         servers=earlier.servers or (ids if _has_run_since(path, there) else ()),
         sources=earlier.sources or tuple(part.history for part in earlier.parts),
-        reached=earlier.reached or tuple((part.history, part.offset) for part in earlier.parts),
     )
     return ImportPlan(seen, target, position, there.keys, continues=True)
 

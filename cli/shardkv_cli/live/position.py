@@ -40,7 +40,6 @@ class Position:
     sources: tuple[str, ...] = ()
     uncompared: tuple[str, ...] = ()
     records_definitions: bool = True  #: versions before 0.10.0 recorded no function libraries and search indexes
-    reached: tuple[tuple[str, int], ...] = ()  #: for each shard, since 0.11.0; see ``continuity``
 
     def part(self, slots: Ranges) -> Part | None:
         """The part for the primary with these slots."""
@@ -97,7 +96,7 @@ def read_any_position(path: Path) -> Position | None:
             tuple(map(str, document.pop(name, ()))) for name in ("servers", "sources", "uncompared")
         )
         document.pop("alone", None)  # Versions before 0.11.0 noted whether the target was empty.
-        document["reached"] = tuple((str(history), int(offset)) for history, offset in document.get("reached", ()))
+        document.pop("reached", None)  # 0.11.0 noted the last imported write of each shard.
         return Position(**document, parts=tuple(parts), servers=servers, sources=sources, uncompared=uncompared)
     except FileNotFoundError:
         return None

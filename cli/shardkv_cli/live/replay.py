@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Sequence
 from math import inf
 
 from shardkv.keyspace.slots import key_slot
@@ -11,7 +10,6 @@ from shardkv.keyspace.slots import key_slot
 from ..exits import Failure
 from .changes import Change, Cutter, Name, Place, Treatment, UnsupportedChange, deleted_by, written_by
 from .compaction_rules import Compactions
-from .continuity import Reached
 from .defining import define
 from .definitions import deletes_unnamed_keys
 from .doubts import Doubts
@@ -27,18 +25,14 @@ from .vector_updates import VectorUpdates
 
 
 class Replay:
-    """``place``: where an earlier run stopped. ``earlier``: what that run had reached, in any shard. The methods raise
-    SourceChanged if a new stream has started, and Failure and UnsupportedChange."""
+    """``place``: where an earlier run stopped. The methods raise SourceChanged if a new stream has started, and Failure
+    and UnsupportedChange."""
 
-    def __init__(
-        self, feed: Feed, primary: Primary, target: Target, place: Place | None, earlier: Sequence[Reached]
-    ) -> None:
+    def __init__(self, feed: Feed, primary: Primary, target: Target, place: Place | None) -> None:
         self.feed = feed
         self.primary = primary
         self.target = target
         self.copying = place is None  #: the snapshot that the stream continues is not restored yet
-        #: The end of the last change that was parsed. Pings do not count, since losing them does no harm.
-        self.parsed: Reached = feed.history, min(feed.received, dict(earlier).get(feed.history, feed.received))
         self.waiting: deque[Change] = deque()  #: parsed but not applied
         self.under_way: list[Change] = []  #: sent to the target but not confirmed
         self.doubts = Doubts()
@@ -64,7 +58,6 @@ class Replay:
         self.waiting.clear()
         self.under_way = []
         self._cutter = Cutter(snapshot.offset, database)
-        self.parsed = snapshot.history, snapshot.offset
 
     def doubt(self, name: Name) -> None:
         """Mark a key for rereading."""
@@ -91,9 +84,7 @@ class Replay:
         """Parse the received stream."""
         if self.feed.snapshot is not None:
             raise SourceChanged
-        changes = self._cutter.feed(self.feed.take())
-        self.waiting += changes
-        self.parsed = self.feed.history, changes[-1].end if changes else self.parsed[1]
+        self.waiting += self._cutter.feed(self.feed.take())
 
     async def _receive(self, history: str, offset: int) -> None:
         """Parse the stream up to an offset. Raises SourceChanged also if a failover makes that meaningless."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 from itertools import chain, islice
 from typing import Final
@@ -14,7 +14,6 @@ from ..exits import Failure
 from ..module_data import requests_for
 from .changes import Place, UnsupportedChange
 from .comparison import KEYS_READ, Comparison
-from .continuity import Reached
 from .defining import define, define_indexes
 from .examination import Examination
 from .examiner import Examiner
@@ -33,8 +32,7 @@ LAST_READ_SECONDS: Final = 5.0
 
 
 class ShardImporter:
-    """``scope``: the primary's slots, None for a standalone server. ``place``: where an earlier run stopped.
-    ``earlier``: what that run had reached, in any shard."""
+    """``scope``: the primary's slots, None for a standalone server. ``place``: where an earlier run stopped."""
 
     def __init__(
         self,
@@ -44,7 +42,6 @@ class ShardImporter:
         scope: frozenset[int] | None,
         *,
         place: Place | None,
-        earlier: Sequence[Reached],
         permit: Permit,
         examination: Examination,
     ) -> None:
@@ -58,9 +55,9 @@ class ShardImporter:
         self._is_following = False  #: it is in a turn that applies the stream
         self._is_ending = False  #: it begins no more turns
         self._emptied = permit.emptied  #: as of the last copy
-        self.replay = Replay(feed, self._primary, self._target, place, earlier)
+        self.replay = Replay(feed, self._primary, self._target, place)
         self.comparison = Comparison(self.replay)
-        self.examiner = Examiner(examination, self.replay, self.comparison, earlier)
+        self.examiner = Examiner(examination, self.replay, self.comparison)
 
     @property
     def offset(self) -> int:

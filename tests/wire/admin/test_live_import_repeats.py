@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
@@ -11,17 +12,18 @@ from shardkv_cli.address import Address
 from shardkv_cli.admin import main
 from shardkv_cli.cluster.view import parse_info
 from shardkv_cli.live import following as following_module
-from shardkv_cli.live import rounds
+from shardkv_cli.live import rounds, saved_values
 from shardkv_cli.live.following import Following
 from shardkv_cli.live.gate import Gate
 from shardkv_cli.live.position import locked, usual_path
 from shardkv_cli.waiting import until
 
-from tests.properties.test_backup import library
+from tests.properties.test_backup import admin, library, lone_cluster
 from tests.support.any_cluster import any_cluster, ask, place
 from tests.support.plain_reads import assert_equal, data_of
 from tests.support.processes import Node, Server, wait_for
 from tests.wire.admin.test_live_import_comparison import (
+    FAR,
     UNDOES,
     Import,
     fails,
@@ -39,8 +41,6 @@ from tests.wire.admin.test_live_import_refusals import bring
 __all__ = ["new", "old", "run"]  # fixtures
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
-
-LOST = "the source has lost writes that were imported"
 
 
 def by_default(source: Server, target: str, folder: Path, *options: str) -> Result:
@@ -95,48 +95,53 @@ def test_a_mistaken_run_leaves_the_position_intact(old: Server, new: Server, run
     assert_equal(data_of([old]), data_of([new]))
 
 
-@pytest.mark.parametrize("write", ["SET b 1", "INCR a", "DEL a", "PUBLISH channel nothing"])
-def test_a_source_that_restarts_from_an_older_snapshot_undoes_nothing(
-    old: Server, new: Server, run: Import, write: str
+def saved_in(folder: Path) -> dict[bytes, bytes]:
+    """The strings that the imports have saved, as a node reads them."""
+    found = {}
+    for path in folder.glob("position.saved-*/dump.rdb"):
+        with Node(save="", preload_file=f"rdb:{path}") as node:
+            found |= {key: ask(node, "GET", key) for key in ask(node, "KEYS", "*")}
+    return found
+
+
+@pytest.mark.parametrize(("write", "saved"), [("SET b 1", {b"b": b"1"}), ("INCR a", {b"a": b"2"}), ("DEL a", {})])
+def test_what_a_restart_from_an_older_snapshot_has_lost_is_saved(
+    old: Server, new: Server, run: Import, tmp_path: Path, write: str, saved: dict[bytes, bytes]
 ) -> None:
     send(old, "MSET a 1 still 1")
     succeeds(run("--wait"))
-    send(old, f"SET saved 1; SAVE; {write}")
+    send(old, f"SET early 1; SAVE; {write}")
     succeeds(run("--wait"))
     old.kill()
     old.start()
-    send(old, "INCR saved" if (is_harmless := write.startswith("PUBLISH")) else "SET later 1")
-    if not is_harmless:
-        before = data_of([new])
-        for option in ("--dry-run", "--wait"):
-            said = fails(run(option))
-            assert (LOST in said, "the last copy of 1 key(s)" in said, data_of([new])) == (True, True, before)
-    succeeds(run("--wait", *["--replace"] * (not is_harmless)))
+    send(old, "SET later 1")
+    succeeds(run("--dry-run"))
+    assert saved_in(tmp_path) == {}
+    said = succeeds(run("--wait"))
+    assert (saved_in(tmp_path), f"are saved in {tmp_path}" in said) == (saved, bool(saved))
     assert_equal(data_of([old]), data_of([new]))
 
 
-@pytest.mark.parametrize("has_lost", [True, False])
-def test_a_running_import_stops_if_its_source_restarts_with_less(
-    old: Server, new: Server, run: Import, monkeypatch: pytest.MonkeyPatch, has_lost: bool
+def test_a_running_import_saves_what_its_source_loses_and_goes_on(
+    old: Server, new: Server, run: Import, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     verify = Following._verify
 
     async def with_a_crash(following: Following) -> None:
-        send(old, "SAVE; SET late 1" if has_lost else "SET late 1; SAVE")
+        send(old, "SAVE; SET late 1")
         await verify(following)
         old.kill()
         old.start()
-        send(old, "DEL a")
         await verify(following)
 
     send(old, "MSET a 1 b 1")
     monkeypatch.setattr(Following, "_verify", with_a_crash)
-    assert (LOST in (fails if has_lost else succeeds)(run("--wait"))) == has_lost
-    assert ask(new, "MGET", "late", "a") == [b"1", b"1" if has_lost else None]
+    succeeds(run("--wait"))
+    assert (saved_in(tmp_path), ask(new, "MGET", "late", "a")) == ({b"late": b"1"}, [None, b"1"])
 
 
 @pytest.mark.parametrize("has_lost", [True, False])
-def test_a_failover_stops_the_import_only_if_it_has_lost_writes(
+def test_the_values_that_differ_after_a_failover_are_saved(
     old: Server, new: Server, run: Import, tmp_path: Path, has_lost: bool
 ) -> None:
     with Node(save="", repl_diskless_sync_delay=0) as replica:
@@ -150,8 +155,51 @@ def test_a_failover_stops_the_import_only_if_it_has_lost_writes(
         wait_for(lambda: has_lost or ask(replica, "GET", "a") == b"2", 60)
         wait_for(lambda: has_lost or facts(replica)["master_repl_offset"] == facts(old)["master_repl_offset"], 60)
         send(replica, "REPLICAOF NO ONE; DEL b")
-        (fails if has_lost else succeeds)(bring(replica, new, tmp_path, "--yes", "--wait"))
-        assert ask(new, "MGET", "a", "b") == [b"2", b"1" if has_lost else None]
+        succeeds(bring(replica, new, tmp_path, "--yes", "--wait"))
+        assert saved_in(tmp_path) == {b"b": b"1"} | ({b"a": b"2"} if has_lost else {})
+        assert_equal(data_of([replica]), data_of([new]))
+
+
+def test_restore_reads_all_that_was_saved(old: Server, new: Server, run: Import, tmp_path: Path) -> None:
+    def contents(server: Server) -> list[object]:
+        with server.client() as client:
+            reads = [(command, key) for key in "axjrhs" for command in ("DUMP", "PEXPIRETIME")]
+            return [*client.pipeline([*reads, ("SELECT", 2), *reads]), libraries(server)]
+
+    send(old, f"SET a 1 PXAT {FAR}; XADD x 1 f v; JSON.SET j $ [1]; ARSET r 0 1; HSETEX h PXAT {FAR} FIELDS 1 f v")
+    send(old, "SELECT 2; SADD s a b")
+    ask(old, "FUNCTION", "LOAD", library("a"))
+    succeeds(run("--wait"))
+    before = contents(new)
+    old.restart()
+    fails(run("--wait"))
+    assert not list(tmp_path.glob("*.saved-*"))
+    (path,) = json.loads(run("--wait", "--replace", "--json").stdout)["saved"]
+    assert (data_of([new]), libraries(new)) == ({}, set())
+    with lone_cluster() as scratch:
+        succeeds(admin("restore", place(scratch), Path(path).parent, "--yes"))
+        assert contents(scratch) == before
+
+
+def test_values_that_cannot_be_saved_stay(
+    old: Server, new: Server, run: Import, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    send(old, "MSET a 1 page 1")
+    succeeds(run("--wait"))
+    overflow(old)
+    monkeypatch.setattr(saved_values, "FILE_NAME", "missing/dump.rdb")
+    assert "cannot be saved" in fails(run("--wait"))
+    assert ask(new, "GET", "page") == b"1"
+
+
+def test_a_source_whose_primary_has_come_back_empty_stops_the_import(old: Server, new: Server, tmp_path: Path) -> None:
+    with Node(save="", repl_diskless_sync_delay=0, replicaof=(old.host, old.port)) as replica:
+        send(old, "SET a 1")
+        wait_for(lambda: ask(replica, "EXISTS", "a") == 1, 60)
+        succeeds(bring(replica, new, tmp_path, "--yes", "--wait"))
+        old.restart()
+        wait_for(lambda: ask(replica, "EXISTS", "a") == 0 and facts(replica)["master_link_status"] == "up", 60)
+        assert "the last copy of 1 key(s)" in fails(bring(replica, new, tmp_path, "--yes", "--wait"))
 
 
 def test_a_repeat_finds_the_record_through_another_node(old: Server, tmp_path: Path) -> None:
