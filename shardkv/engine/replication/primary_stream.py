@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 #: The longest incomplete request or transaction that is kept for the fast path. It is copied each time more of it
 #: arrives. A longer transaction collects in pieces until its end is among them.
 _HALF_MOST: Final = 1 << 16
+_NO_WRITES: Final = (b"PING", b"REPLCONF")
 _MULTI: Final = b"MULTI"
 _OPENING: Final = b"*1\r\n$5\r\nMULTI\r\n"
 _EXEC: Final = b"*1\r\n$4\r\nEXEC\r\n"
@@ -135,7 +136,7 @@ class PrimaryFeed:
         self._upstream.raw.append(data)
         self._upstream.raw_size += len(data)
         self._upstream.held += self._upstream.parser.feed(data)
-        self._upstream.paused = self._engine.readiness.pausing.until is not None
+        self._upstream.paused = self._must_wait()
         if not self._upstream.paused:
             self._resume()
         if self._upstream.parser.fault is not None:
@@ -145,6 +146,14 @@ class PrimaryFeed:
             self._upstream.raw = []
             self._upstream.raw_size = 0
             self._upstream.parser = RequestParser()
+
+    def _must_wait(self) -> bool:
+        """A pause of writes lets pings through. Otherwise a primary with quorum durability would find that no replica
+        follows it, and fail over."""
+        pausing = self._engine.readiness.pausing
+        if pausing.until is None:
+            return False
+        return not pausing.writes_only or any(words[0].upper() not in _NO_WRITES for words in self._upstream.held)
 
     def _resume(self) -> None:
         requests = self._upstream.held

@@ -73,6 +73,22 @@ def test_the_manuals_user_pauses_a_server_and_its_replica(kind: type[Server], tm
 
 
 @pytest.mark.long
+def test_a_paused_cluster_with_quorum_goes_on_acknowledging_pings(tmp_path: Path) -> None:
+    """A primary whose replicas fall silent hands its slots over."""
+
+    def offset(node: Server) -> int:
+        return int(re.findall(rb"master_repl_offset:(\d+)", ask(node, "INFO", "replication"))[0])
+
+    options = {"durability": "quorum", "min_replicas_to_write": 1, "repl_ping_replica_period": 1}
+    with any_cluster(Node, 1, 2, **options) as old, lone(Node) as new:
+        old.write(KEYS)
+        (primary,) = old.primaries
+        assert bring(primary, new, tmp_path / "position", "--hold", "600").returncode == 0
+        paused_at = offset(primary)
+        wait_for(lambda: min(map(offset, old.nodes)) > paused_at + 100, 60, "the replicas have two more pings")
+        assert (old.primaries, takes_writes(primary)) == ([primary], False)
+
+
 def test_a_replica_that_refuses_the_pause_prevents_the_cutover(tmp_path: Path) -> None:
     with any_cluster(Redis, 1, 1) as old, lone(Node) as new:
         (primary,) = old.primaries
