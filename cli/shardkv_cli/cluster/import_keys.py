@@ -148,6 +148,8 @@ def import_keys(
                                        follows its writes, and reports when to switch
     import NEW --from OLD              moves the keys of a standalone server
 
+    A live import that follows its source does the cutover on SIGUSR1, as with --hold 60.
+
     To resume after an interruption, run it again (with --from and --copy, add --replace).
     """
     outside = source or address

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import os
 from collections.abc import Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
@@ -18,7 +19,7 @@ from .display import Display
 from .dry_run import predict_refusal
 from .examination import Examination
 from .feed import Feed
-from .following import Following, ImportProgress
+from .following import SIGNALLED_HOLD_SECONDS, Following, ImportProgress
 from .imported_keys import ImportedKeys, record_path
 from .permit import Permit, counted
 from .plan import ImportPlan, plan_import, usual_positions
@@ -137,7 +138,7 @@ def _conclude(
 ) -> None:
     """Print the outcome. Raises Failure if the target is incomplete."""
     standing = following.standing
-    complete = following.held if options.hold is not None else following.verified
+    complete = following.held if following.hold is not None or options.hold is not None else following.verified
     if not complete:
         raise Failure(f"interrupted: {to} does not have everything yet; the same command resumes from here")
     show(*(f"Warning: {warning}." for warning in following.warnings), err=True)
@@ -145,7 +146,7 @@ def _conclude(
         end_position(path)  # A later import starts from scratch, but the record shows what clients delete.
         outcome, lag = "held", 0
         line = (
-            f"Nothing is missing. {source} has paused writes for {options.hold:g} s, of which "
+            f"Nothing is missing. {source} has paused writes for {following.hold:g} s, of which "
             f"{following.pause_left:.1f} are left: switch the clients to {to} now. "
             "Stop the source within that time, or it acknowledges the writes that wait there, and they are lost."
         )
@@ -194,9 +195,11 @@ def _moment(seen: ImportProgress, source: Address, to: Address, options: ImportO
     lines = [f"In sync: {to} has everything that {source} has ({equal})."]
     if options.follows:
         lines += [
-            "To switch without losing a write, press Ctrl-C and run the same command with --hold 60"
-            f"{' and' * options.replace}{_LATER * options.replace}:",
-            "it resumes, pauses writes, copies the last ones, and reports when to switch the clients.",
+            f"To switch without losing a write, run: kill -USR1 {os.getpid()}",
+            f"The import then pauses writes for {SIGNALLED_HOLD_SECONDS:g} s, copies the last ones, and reports when "
+            "to switch the clients.",
+            f"For another time, press Ctrl-C and run the same command with --hold SECONDS"
+            f"{' and' * options.replace}{_LATER * options.replace}.",
         ]
     return lines
 

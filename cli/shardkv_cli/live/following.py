@@ -17,6 +17,7 @@ import trio
 from ..access import Access
 from ..client import connect
 from ..exits import Failure, first_of
+from ..render import show
 from ..waiting import until
 from .functions import match_functions
 from .pausing import pausing
@@ -37,7 +38,10 @@ SHORT_ROUND_SECONDS: Final = 0.25
 STOP_SECONDS: Final = 30.0
 #: How long a run that ends waits for the answers to its last changes.
 WIND_DOWN_SECONDS: Final = 5.0
+#: How long the source is paused when a signal asks a running import for the cutover.
+SIGNALLED_HOLD_SECONDS: Final = 60.0
 POLL_SECONDS: Final = 0.01
+_NO_CUTOVER: Final = "writes on the source have resumed, and no cutover took place"
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,10 +112,11 @@ class Following:
         self.verified = False  #: the run has ended with a comparison that found nothing
         self.warnings: list[str] = []
         self._following = False  #: a signal is the regular end of the run
-        self._cutting_over = False
+        self._is_asked = False  #: a signal has asked for the cutover
+        self.hold: float | None = None  #: for how many seconds the cutover that has begun pauses the source
 
     async def run(self, *, wait: bool, hold: float | None, in_step: Callable[[ImportProgress], None]) -> None:
-        """Follow until cancelled; with ``wait``, until the target is in sync; with ``hold``, until it has the last
+        """Follow until a signal; with ``wait``, until the target is in sync; with ``hold``, until it has the last
         writes after pausing the source for that many seconds. ``in_step`` is called once. Raises Failure."""
         for gauge in self._gauges:
             gauge.carrier.before_writing = self.save
@@ -120,10 +125,8 @@ class Following:
         except BaseExceptionGroup as group:
             # Any task may be the first to notice why the cutover cannot take place.
             failure = first_of(group, KeyboardInterrupt) or first_of(group, Failure)
-            if isinstance(failure, Failure) and self._cutting_over and not self.held:
-                raise Failure(
-                    f"{failure.message}; writes on the source have resumed, and no cutover took place"
-                ) from None
+            if isinstance(failure, Failure) and self.hold is not None and not self.held:
+                raise Failure(f"{failure.message}; {_NO_CUTOVER}") from None
             raise
 
     async def _follow(self, *, wait: bool, hold: float | None, in_step: Callable[[ImportProgress], None]) -> None:
@@ -135,7 +138,7 @@ class Following:
                     nursery.start_soon(self._measure, gauge)
                 nursery.start_soon(self._save_on)
                 with trio.CancelScope() as work:
-                    nursery.start_soon(self._stop_on_signal, work)
+                    nursery.start_soon(self._obey_signals, work)
                     await self._work(wait=wait, hold=hold, in_step=in_step)
             finally:
                 try:
@@ -147,16 +150,31 @@ class Following:
     async def _work(self, *, wait: bool, hold: float | None, in_step: Callable[[ImportProgress], None]) -> None:
         seen = await self._until(lambda seen: seen.in_step)
         self._permit.imported.shrink()  # A copy has recorded each key twice.
+        self._following = hold is None and not wait
         in_step(seen)
         if hold is not None:
             await self._hold(hold)
         elif wait:
             await self._verify()
         else:
-            self._following = True
-            await self._until(lambda _: not self._following)
-            with trio.move_on_after(STOP_SECONDS):
-                await self._verify()
+            await self._follow_until_signal()
+
+    async def _follow_until_signal(self) -> None:
+        """If a cutover fails, the import goes on, so that the next attempt need not compare all keys again."""
+        while True:
+            await self._until(lambda _: self._is_asked or not self._following)
+            if not self._following:
+                break
+            self._following = self._is_asked = False
+            try:
+                await self._hold(SIGNALLED_HOLD_SECONDS)
+            except Failure as failure:
+                self._following, self.hold, self.verified, self.warnings = True, None, False, []
+                show(f"Warning: {failure.message}; {_NO_CUTOVER}. The import goes on.", err=True)
+            else:
+                return
+        with trio.move_on_after(STOP_SECONDS):
+            await self._verify()
 
     async def _wind_down(self) -> None:
         """Let the changes in flight finish. Otherwise the next run would take any value of their keys for its own."""
@@ -169,13 +187,19 @@ class Following:
         self._permit.caught_up, self._permit.has_restarted = True, False
         self._permit.imported.drop_unseen()
 
-    async def _stop_on_signal(self, scope: trio.CancelScope) -> None:
-        """Stop gracefully on a signal, so that the position is saved. A second signal skips the last comparison."""
-        with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals:
-            async for _ in signals:
-                if not (self._following and all(gauge.carrier.feed.online for gauge in self._gauges)):
-                    scope.cancel()
-                self._following = False
+    async def _obey_signals(self, scope: trio.CancelScope) -> None:
+        """Stop gracefully on a signal, so that the position is saved. A second signal skips the last comparison.
+        SIGUSR1 asks for the cutover."""
+        with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM, signal.SIGUSR1) as signals:
+            async for number in signals:
+                if number != signal.SIGUSR1:
+                    if not (self._following and all(gauge.carrier.feed.online for gauge in self._gauges)):
+                        scope.cancel()
+                    self._following = False
+                elif self._following:
+                    self._is_asked = True
+                else:
+                    show("Warning: SIGUSR1 is ignored, because the import is not yet in sync or is ending.", err=True)
 
     # ---- the position
 
@@ -278,7 +302,7 @@ class Following:
 
     async def _hold(self, seconds: float) -> None:
         """Pause the source's writes and compare the last ones. On Failure the pause is lifted."""
-        self._cutting_over = True
+        self.hold = seconds
         try:
             await self._compare_changes()  # it also finds a new primary
             async with pausing(self._access) as pause:

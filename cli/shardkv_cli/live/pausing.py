@@ -95,7 +95,7 @@ class Pause:
             return
         if await self._any_counts("cross_shard_locked_keys", "cross_shard_oldest_lock_ms"):
             raise Failure(
-                "the pause has interrupted a transaction across shards: run the same command again, as a user that "
+                "the pause has interrupted a transaction across shards: ask for the cutover again, as a user that "
                 "has +sync and +_freeze"
             )
 

@@ -100,7 +100,7 @@ async def refuse_watched(client: Client) -> None:
     elif channels:
         raise Failure(
             f"a Sentinel watches {client.address}, and would fail over while its writes are paused: stop all Sentinels "
-            "first, and run the same command again"
+            "first, and ask for the cutover again"
         )
 
 

@@ -168,6 +168,48 @@ def test_an_import_that_is_killed_at_any_moment_resumes(tmp_path: Path, seed: in
         assert not (tmp_path / "position").exists()
 
 
+def read_until(running: subprocess.Popen[str], text: str) -> str:
+    """The first line of an import's messages that has a text."""
+    assert running.stderr is not None
+    return next(line for line in running.stderr if text in line)
+
+
+def test_a_running_import_cuts_over_on_a_signal_and_outlives_a_refusal(tmp_path: Path, seed: int) -> None:
+    with (
+        lone(Node) as old,
+        lone(Node) as new,
+        old.client() as client,
+        begin(old, new, position := tmp_path / "position") as running,
+    ):
+        try:
+            assert f"kill -USR1 {running.pid}" in read_until(running, "To switch")
+            fill(client)
+            with old.client() as sentinel:
+                sentinel("SUBSCRIBE", "__sentinel__:hello")
+                running.send_signal(signal.SIGUSR1)
+                assert "stop all Sentinels" in read_until(running, "no cutover took place")
+            wait_for(lambda: not client.must("PUBSUB", "CHANNELS"), 60)
+            with mixed_writes([old], seed):
+                running.send_signal(signal.SIGUSR1)
+                assert "paused writes for 60 s" in running.communicate(timeout=120)[0]
+                assert (running.returncode, position.exists()) == (0, False)
+                assert_same([old], [new])
+                client.must("CLIENT", "UNPAUSE")
+        finally:
+            running.kill()
+
+
+def test_a_signal_before_the_target_has_caught_up_pauses_nothing(tmp_path: Path) -> None:
+    with Node(save="", repl_diskless_sync_delay=600) as old, lone(Node) as new, old.client() as client:
+        running = begin(old, new, tmp_path / "position")
+        try:
+            wait_for(lambda: b"connected_slaves:1" in client.must("INFO"), 60)
+            running.send_signal(signal.SIGUSR1)
+            assert "not yet in sync" in read_until(running, "SIGUSR1 is ignored")
+        finally:
+            assert stop(running) == 1
+
+
 def test_a_new_full_sync_does_not_overwrite_a_target_that_may_be_in_use(tmp_path: Path) -> None:
     position = tmp_path / "position"
     with lone(RedisOfWheel) as old, lone(Node) as new:

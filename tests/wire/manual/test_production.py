@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import shlex
 import signal
+import subprocess
 from contextlib import ExitStack, contextmanager
 
 import pytest
@@ -20,6 +21,8 @@ from tests.support.processes import wait_for
 from tests.support.production import APP, Production
 from tests.support.replication import link_is_up
 from tests.support.writers import Writer
+from tests.wire.admin.test_live_import import read_until
+from tests.wire.manual.operators_shell import operators_shell
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
@@ -203,13 +206,18 @@ def test_an_application_moves_in_from_sentinel(tmp_path):
             wait_for(lambda: link_is_up(client), 30)
         stack.enter_context(sentinel)
         places = {"OLD-PRIMARY:6379": f"{old.host}:{old.port}", "10.0.0.1:7000": a_replica(cluster).place}
-        with writing(cluster, lambda: old.client(timeout=120)) as application:
-            cluster.follow(copy, places)
-            with pytest.raises(AssertionError, match="stop all Sentinels"):
-                cluster.follow(cut_over, places)
+        with (
+            writing(cluster, lambda: old.client(timeout=120)) as application,
+            operators_shell(cluster, f"exec {copy}", places) as running,
+        ):
+            kill = read_until(running, "To switch").partition("run: ")[2].strip()
+            assert kill == cut_over.replace("PID", str(running.pid))
+            subprocess.run(["sh", "-c", kill], check=True)
+            assert "stop all Sentinels" in read_until(running, "no cutover took place")
             application.goes_on()
             sentinel.terminate()
-            assert "Nothing is missing" in cluster.follow(cut_over, places)
+            subprocess.run(["sh", "-c", kill], check=True)
+            assert "Nothing is missing" in running.communicate(timeout=120)[0]
             for server in (old, replica):
                 assert server.terminate(30) == 0
             application.connect = cluster.client
