@@ -29,6 +29,8 @@ class Access:
     timeout: float = 5.0
     tls: ssl.SSLContext | None = None
     how_to_log_in: str = HOW_TO_LOG_IN
+    option_prefix: str = "--"  #: how the options for its certificates begin
+    tls_switch: str = "--tls"  #: what turns its TLS on
 
 
 def access_options(command: Callable[..., R]) -> Callable[..., R]:

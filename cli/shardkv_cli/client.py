@@ -76,7 +76,7 @@ def is_loading(reply: Reply) -> bool:
 
 
 def _advice_for(error: ReplyError, how_to_log_in: str) -> str:
-    if error.code == "NOAUTH":
+    if error.code == "NOAUTH" or (error.code == "WRONGPASS" and how_to_log_in != HOW_TO_LOG_IN):
         return f" ({how_to_log_in})"
     if says(error, Error.NO_CLUSTER):
         return " (it is a standalone server or an endpoint port; give the port of a cluster node)"
@@ -248,19 +248,23 @@ async def _reach(address: Address, access: Access) -> Stream:
         text = f"{address} cannot be reached: no answer within {access.timeout:g} s"
         if stream is None:
             raise Unreachable(text) from None
-        raise NoHandshake(f"{text} (a port without TLS does not answer --tls)") from None
+        raise NoHandshake(f"{text} (a port without TLS does not answer {access.tls_switch})") from None
     except OSError as error:
         raise Unreachable(f"{address} cannot be reached: {why(error)}") from None
     except trio.BrokenResourceError as error:
         text, cause = f"{address} cannot be reached over TLS: {why(error)}", error.__cause__
         if not isinstance(cause, ssl.SSLCertVerificationError):
-            advice = "it may be a port without TLS, or require a client certificate: --cert and --key"
+            advice = f"it may be a port without TLS, or require a client certificate: {_certificate_options(access)}"
         elif cause.verify_code == _EXPIRED:
             advice = "renew the certificate's files on its host, and restart the node"
             raise ExpiredCertificate(f"{text} ({cause.verify_message}; {advice})") from None
         else:
-            advice = f"{cause.verify_message}; --cacert names the CA that has signed it"
+            advice = f"{cause.verify_message}; {access.option_prefix}cacert names the CA that has signed it"
         raise TlsFailure(f"{text} ({advice})") from None
+
+
+def _certificate_options(access: Access) -> str:
+    return f"{access.option_prefix}cert and {access.option_prefix}key"
 
 
 async def _log_in(client: Client, access: Access) -> None:
@@ -277,11 +281,12 @@ async def _why_closed(address: Address, access: Access) -> str:
     """The likely reason why a node has closed a connection before its first reply, as the end of a sentence."""
     if access.tls is not None:  # TLS 1.3 checks the client only after its handshake has ended
         return (
-            " after the TLS handshake: it probably wants a client certificate from its CA (--cert and --key), which "
-            "must not have expired"
+            " after the TLS handshake: it probably wants a client certificate from its CA "
+            f"({_certificate_options(access)}), which must not have expired"
         )
     if await speaks_tls(address, access.timeout):
-        return ": it speaks TLS there (use --tls, with --cacert, --cert and --key as needed)"
+        options = f"{access.option_prefix}cacert, {_certificate_options(access)}"
+        return f": it speaks TLS there (use {access.tls_switch}, with {options} as needed)"
     return ""
 
 

@@ -44,6 +44,7 @@ R = TypeVar("R")
 SCAN_COUNT = 500
 FILE: Final = click.Path(exists=True, dir_okay=False)
 _SOURCE_LOGIN: Final = "give the password with --from-password or SHARDKV_FROM_PASSWORD, and its user with --from-user"
+_SOURCE_OPTIONS: Final = (_SOURCE_LOGIN, "--from-", "rediss://")
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,7 +162,7 @@ def import_keys(
             raise click.UsageError("--copy is for --from: a live import leaves all keys where they are")
         with errors_as_json(as_json, command="import", result="failed"):
             import_options = ImportOptions(replace, wait, hold, position, yes, dry_run, as_json)
-            old = Access(*credentials, access.timeout, secure, _SOURCE_LOGIN)
+            old = Access(*credentials, access.timeout, secure, *_SOURCE_OPTIONS)
             import_live(address.address, old, to or Address("127.0.0.1", USUAL_PORT), access, import_options)
         return
     if to is not None or wait or hold is not None or position is not None:
@@ -170,7 +171,7 @@ def import_keys(
         )
     limit = access.timeout + MIGRATE_TIMEOUT_MS / 1000
     tls = secure if any(files) else access.tls or secure
-    there = Access(*credentials, limit, tls, _SOURCE_LOGIN)
+    there = Access(*credentials, limit, tls, *_SOURCE_OPTIONS)
     migrate_all(address.address, source.address, there, access, copy, replace, yes, dry_run, as_json)
 
 

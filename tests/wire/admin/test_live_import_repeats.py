@@ -20,7 +20,9 @@ from shardkv_cli.waiting import until
 
 from tests.properties.test_backup import admin, library, lone_cluster
 from tests.support.any_cluster import any_cluster, ask, place
+from tests.support.certificates import Authority
 from tests.support.plain_reads import assert_equal, data_of
+from tests.support.ports import free_port
 from tests.support.processes import Node, Server, wait_for
 from tests.wire.admin.test_live_import_comparison import (
     FAR,
@@ -279,9 +281,22 @@ def test_a_missing_password_of_the_source_names_the_options_for_that(old: Server
         client.must("CONFIG", "SET", "requirepass", "secret")
         try:
             assert "--from-password" in fails(run("--wait"))
+            assert "--from-password" in fails(run("--wait", "--from-password", "wrong"))
             succeeds(run("--wait", "--from-password", "secret"))
         finally:
             client.must("CONFIG", "SET", "requirepass", "")
+
+
+def test_trouble_with_the_sources_tls_names_the_sources_options(new: Server, tmp_path: Path) -> None:
+    def error(scheme: str, *options: object) -> str:
+        words = f"{scheme}://127.0.0.1:{port}", "--to", place(new), "--dry-run", *map(str, options)
+        return fails(admin("import", *words))
+
+    authority, port = Authority(tmp_path), free_port()
+    with Node(**authority.options(tls_port=port)):
+        assert "use rediss://, with --from-cacert, --from-cert and --from-key" in error("redis")
+        assert "--from-cacert names the CA" in error("rediss")
+        assert "--from-cert and --from-key" in error("rediss", "--from-cacert", authority.file)
 
 
 def test_a_new_copy_brings_the_definitions_up_to_date(old: Server, new: Server, run: Import) -> None:
