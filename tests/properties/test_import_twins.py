@@ -39,9 +39,11 @@ PREFIX = st.sampled_from([b"", b"\xfc" + (2**42).to_bytes(8, "little"), b"\xf8" 
 def test_the_content_of_a_payload_is_that_of_its_value(body: bytes, at: int, byte: int) -> None:
     if content := marks.plain_content(sealed(body, 17)):
         assert content == plain_content_of(decoded(sealed(body, 17)))
+        assert marks.common_content(sealed(body), dump(decoded(sealed(body, 17)), CONFIG)) == content
     damaged = bytearray(body)
     damaged[at % len(body)] = byte
-    marks.plain_content(sealed(bytes(damaged)))  # for the sanitizers
+    is_same = marks.plain_content(sealed(bytes(damaged))) == content
+    assert marks.common_content(sealed(body), sealed(bytes(damaged))) == (content if is_same else None)
     assert marks.plain_content(sealed(body[: at % len(body)])) is None
 
 

@@ -82,14 +82,10 @@ class Comparison:
         size = sum(len(value.payload) for value in values.values() if value is not None)
         self.at_once = _adjusted(self.at_once, size, KEYS_READ)
 
-    def note_sifted(self, sifted: Sifted) -> list[Name]:
-        """Record the equal keys. Returns those of them that did not count as imported."""
+    def count_sifted(self, sifted: Sifted) -> None:
+        """Count the equal keys, and adjust the next batch."""
         self.sifted_at_once = _adjusted(self.sifted_at_once, sifted.size, KEYS_SIFTED)
         self.compared += len(sifted)
-        imported = self._permit.imported
-        new = [name for name in sifted.others if not self._permit.should_exist(name)]
-        imported.note(sifted.others)
-        return new + imported.note_marks(sifted.database, sifted.keys, sifted.marks)
 
     async def _read(self, names: list[Name]) -> Values:
         values = await self._replay.read(names)
@@ -125,7 +121,9 @@ class Comparison:
         values, offset = await self._primary.read_many(database, keys, requests)
         await self._replay.reach(history, offset)
         found = await read_keys(self._target.servers, database, keys, requests)
-        self.note_sifted(sifted := sift(self._replay, database, keys, values, found))
+        self.count_sifted(sifted := sift(self._replay, database, keys, values, found))
+        self._permit.imported.note(sifted.others)
+        self._permit.imported.note_copied(database, sifted.keys, sifted.marks)
         await self._blessings.copy(
             chain(zip(repeat(database), sifted.keys), sifted.others), self._primary, self._target
         )

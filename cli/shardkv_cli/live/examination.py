@@ -5,7 +5,7 @@ Each shard reads its keys on both sides, and reports them here. None of them wri
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from enum import IntEnum
 
 from ..exits import Failure
@@ -18,6 +18,7 @@ from .permit import Permit, Verdict, counted, refusal, soon
 from .primary import Primary
 from .reading import Value, Values, text_value
 from .saved_values import SavedValues
+from .sieve import Sifted
 from .target import Target
 
 
@@ -75,11 +76,14 @@ class Examination:
             permit.caught_up = False
             permit.emptied += 1
 
-    def note_equal(self, count: int, new: Iterable[Name]) -> None:
-        """So many keys are equal on both sides. The import had not written the ``new`` ones."""
-        self._is_recognized = self._is_recognized or count > 0
-        if self._permit.imported.has_names:
-            self._permit.adopted.update(new)
+    def note_equal(self, sifted: Sifted) -> None:
+        """Record the keys that are equal on both sides."""
+        permit = self._permit
+        self._is_recognized = self._is_recognized or len(sifted) > 0
+        permit.note_adopted(sifted.others)
+        permit.imported.note(sifted.others)
+        new = permit.imported.note_marks(sifted.database, sifted.keys, sifted.marks)
+        permit.adopted.update(new if permit.imported.has_names else ())
 
     def judge(self, values: Values, found: Values, occasion: Occasion) -> Values:
         """A primary of the source has ``values``, and the target has what was ``found``. Returns the equal ones."""

@@ -93,7 +93,8 @@ class Examiner:
         if not replay.copying:
             await replay.hold_back_until(history, offset)
         sifted = sift(replay, database, keys, values, found)
-        self.examination.note_equal(len(sifted), self._comparison.note_sifted(sifted))
+        self._comparison.count_sifted(sifted)
+        self.examination.note_equal(sifted)
         return sifted.left
 
     async def _examine(self, names: list[Name]) -> None:

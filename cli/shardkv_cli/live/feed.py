@@ -6,6 +6,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from sys import maxsize
 from tempfile import TemporaryFile, gettempdir
 from typing import IO, Final
 
@@ -75,7 +76,7 @@ class Feed:
         self._stream: Stream | None = None
         self._file: IO[bytes] | None = None
         self._sync = FullSync("", 0)
-        self._pieces: list[bytes] = []
+        self._pieces: deque[bytes] = deque()
         self._held = 0
         self._reason = ""
         self.address: Address | None = None  #: the primary's address at the last connection attempt
@@ -91,12 +92,13 @@ class Feed:
         """Bytes of the snapshot so far."""
         return self._link.transfer_read
 
-    def take(self) -> bytes:
-        """The stream bytes received since the last call."""
-        data = b"".join(self._pieces)
-        self._pieces.clear()
-        self._held = 0
-        return data
+    def take(self, enough: int = maxsize) -> bytes:
+        """The next stream bytes that were received: all of them, or about so many."""
+        taken = bytearray()
+        while self._pieces and len(taken) < enough:
+            taken += self._pieces.popleft()
+        self._held -= len(taken)
+        return bytes(taken)
 
     def take_snapshot(self) -> Snapshot | None:
         """The snapshot, once it is complete; the caller closes its file."""

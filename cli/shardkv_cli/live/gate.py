@@ -37,9 +37,8 @@ class Gate:
         """Send changes, and answer with OWN_DATA for those whose keys are not as the import has left them."""
         imported, lost = self._permit.imported, self._servers.lost_connections
         names = {name: None for parcel in parcels for name in parcel.names}
-        unchecked = [name for name in names if imported.state(name) is not State.CHANGING]
         refused: dict[Name, Answer] = {}
-        for database, keys in by_database(unchecked).items():
+        for database, keys in by_database(names).items():
             refused |= await self._refusals(database, keys)
         if self._servers.lost_connections != lost:  # Another server may answer next.
             return [next(answer for answer in refused.values() if isinstance(answer, Failure))] * len(parcels)
@@ -59,8 +58,7 @@ class Gate:
         if suspects and not permit.caught_up:  # A missing key is no client's work yet.
             times = await read_times(self._servers, database, keys)
             suspects = [key for key, time in zip(keys, times, strict=True) if time != GONE]
-        states = zip(suspects, permit.imported.states(database, suspects), strict=True)
-        refusals = await self._refusals(database, [key for key, state in states if state is not State.CHANGING])
+        refusals = await self._refusals(database, suspects)
         if self._servers.lost_connections != lost:  # Another server may answer next.
             return dict.fromkeys(keys, Failure("the connection was lost"))
         if failed := {key: answer for (_, key), answer in refusals.items()}:
@@ -72,6 +70,8 @@ class Gate:
 
     async def _refusals(self, database: int, keys: list[bytes]) -> dict[Name, Answer]:
         """OWN_DATA for each key that somebody else has written, and the error for each that cannot be read."""
+        states = zip(keys, self._permit.imported.states(database, keys), strict=True)
+        keys = [key for key, state in states if state is not State.CHANGING]
         refused: dict[Name, Answer] = {}
         for first in range(0, len(keys), READ_MAX):
             found = await read_keys(self._servers, database, some := keys[first : first + READ_MAX])

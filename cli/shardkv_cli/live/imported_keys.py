@@ -80,6 +80,8 @@ class ImportedKeys:
         self._table = EntryTable()  #: the state and the mark, by hash
         self._deleted: OrderedDict[bytes, None] = OrderedDict()  #: the oldest first; other deleted keys are unknown
         self._seen: EntryTable | None = None  #: the names that this run has come across, if earlier runs had any
+        self._last: tuple[Name, bytes] | None = None  #: the latest lookup
+        self._has_released = False  #: some keys may be released
         self._needed = 0  #: about how many bytes the file would have without the entries that were replaced
         self._saved = 0  #: the bytes that it has
         #: Records before 0.11.0 have no values. They are rebuilt while the target is examined, and saved afterwards.
@@ -99,7 +101,7 @@ class ImportedKeys:
 
     def state(self, name: Name) -> State:
         """What is known about a key."""
-        return _STATES[self._find(_hashes([name]))[0][0]]
+        return _STATES[self._entry(name)[0]]
 
     def states(self, database: int, keys: list[bytes]) -> list[State]:
         """The same for many keys."""
@@ -107,7 +109,7 @@ class ImportedKeys:
 
     def fits(self, name: Name, value: Value | None, time: float) -> bool:
         """Whether a key has the last value that was recorded, apart from what has expired by this time."""
-        mark = self._find(_hashes([name]))[0][1:]
+        mark = self._entry(name)[1:]
         return bool(mark) and fits(mark, value, time)
 
     # ---- the beginning of a run
@@ -146,13 +148,15 @@ class ImportedKeys:
 
     def _load_entries(self, data: bytes) -> bytes:
         """Returns the bytes after the last whole entry. Raises ValueError."""
-        size, _ = kernels.whole_entries(data, len(_STATES), State.DELETED)
+        size, released = kernels.whole_entries(data, len(_STATES), State.RELEASED)
+        self._has_released = self._has_released or bool(released)
         self._add(data[:size])
         return data[size:]
 
     def release(self) -> None:
         """Begin a new import. The keys of the last one are remembered only to notice that clients have deleted them."""
         self._start_with(_all_as(_hashes_in(part), _RELEASED) for part in self._living_parts())
+        self._has_released = self._seen is not None
 
     def keep_only(self, names: Iterable[Name]) -> None:
         """Forget all other names, and all that were released."""
@@ -206,6 +210,14 @@ class ImportedKeys:
         pairs = compress(zip(keys, entries, strict=True), differs)
         return [(database, key) for key, old in pairs if old[:1] in (_UNKNOWN, _DELETED)]
 
+    def note_copied(self, database: int, keys: list[bytes], marks: list[bytes]) -> None:
+        """The same after a copy, when hardly any of the keys has its mark yet. It does not look them up."""
+        if self._has_released and not self._takes_back:
+            self.note_marks(database, keys, marks)
+        else:
+            hashes = self._see(kernels.name_hashes(database, keys))
+            self._append(kernels.framed_entries(hashes, [_WRITTEN + mark for mark in marks]))
+
     def leave(self, names: Collection[Name]) -> None:
         """Record that what the target has under these names is not the import's."""
         self.note_seen(names)
@@ -226,11 +238,19 @@ class ImportedKeys:
             self._end_seeing()
 
     def shrink(self) -> None:
-        """Remove the entries that were replaced from the file, if those are many."""
+        """Remove the entries that were replaced, if those are many. Otherwise that could fall into a pause."""
         if self._saved > 1.2 * self._needed + DELETED_MAX:
+            with _temporary_errors():
+                self._table.merge()
             self._rewrite()
 
     # ---- the table and the file
+
+    def _entry(self, name: Name) -> bytes:
+        """The rule asks several questions about one name."""
+        if self._last is None or self._last[0] != name:
+            self._last = name, self._find(_hashes([name]))[0]
+        return self._last[1]
 
     def _find(self, hashes: list[bytes]) -> list[bytes]:
         """The state and the mark of each."""
@@ -262,6 +282,7 @@ class ImportedKeys:
                 yield kernels.entries_except(part, _all_as(deleted, b"")) if deleted else part
 
     def _add(self, framed: bytes) -> None:
+        self._last = None
         with _temporary_errors():
             self._table.add(framed)
         for key in kernels.whole_entries(framed, len(_STATES), State.DELETED)[1]:
@@ -298,6 +319,7 @@ class ImportedKeys:
         self.close()
         self._table, self._seen = table, None if is_empty else EntryTable()
         self._deleted.clear()
+        self._last = None
         self.has_names = self.has_values = True
         if self.is_saved:
             self._rewrite()

@@ -1,9 +1,15 @@
-"""Scans all keys of one shard of the source, and then the target's keys in the same slots."""
+"""Scans all keys of one shard of the source, and then the target's keys in the same slots.
+
+The second part looks for keys that only the target has. Asking the source for each would be slow, so the hashes of the
+names are summed up in groups on both sides. If sums differ, the target is scanned again, and the source is asked for
+the keys of those groups.
+"""
 
 from __future__ import annotations
 
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Awaitable, Callable
+from typing import Final
 
 from ..address import Address
 from .changes import Name
@@ -14,6 +20,8 @@ from .target import Target
 
 #: Compares keys of a database, and returns those that are not equal.
 Sift = Callable[[int, list[bytes]], Awaitable[list[Name]]]
+
+_GROUPS: Final = 1 << 14
 
 
 class KeyScan:
@@ -26,6 +34,8 @@ class KeyScan:
         self._target = target
         self._imported = target.permit.imported
         self._places: deque[Address | None] = deque([None, *target.places_of(primary.scope)])  #: None is the source
+        self._sums: dict[int, list[int]] = defaultdict(lambda: [0] * _GROUPS)  #: by database; source minus target
+        self._is_asking = False  #: this is the second scan of the target
         self._databases: list[int] | None = None  #: those that are left at the first place
         self._cursor = b"0"
         self._page: tuple[int, list[bytes]] = 0, []  #: a database, and keys of the source that are not yet sifted
@@ -52,13 +62,23 @@ class KeyScan:
         if not self._databases:
             self._places.popleft()
             self._databases = None
+            if not (self._places or self._is_asking) and any(map(any, self._sums.values())):
+                self._places += self._target.places_of(self._primary.scope)
+                self._is_asking = True
             return
         at = _, database = self._cursor, self._databases[0]
         cursor, keys = await (self._target.scan(place, *at) if place else self._primary.scan(*at))
         keys = self._primary.owned(keys)
-        if place:
+        sums = self._sums[database]
+        if self._is_asking:
+            keys = [key for key in keys if sums[hash(key) % _GROUPS]]
             rounds.add(self._imported_among(database, await self._primary.lacking(database, keys)))
+        elif place:
+            for number in map(hash, keys):
+                sums[number % _GROUPS] -= number
         else:
+            for number in map(hash, keys):
+                sums[number % _GROUPS] += number
             self._page = database, keys
         self._cursor = cursor
         if cursor == b"0":

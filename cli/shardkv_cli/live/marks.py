@@ -22,11 +22,14 @@ from ..exits import Failure
 from .reading import FOOTER, Value, Values, content_at, content_of, decoded, element_expiries
 
 if is_compiled("shardkv.persist.rdb.plain_content"):
-    from shardkv.persist.rdb.plain_content import plain_content
+    from shardkv.persist.rdb.plain_content import common_content, plain_content
 else:
 
     def plain_content(payload: bytes) -> bytes | None:
         return None  # Every value is decoded.
+
+    def common_content(payload: object, other: object) -> bytes | None:
+        return None
 
 
 if TYPE_CHECKING:
@@ -65,13 +68,7 @@ def plain_marks(values: Readings, found: Readings) -> list[bytes]:
     the other keys are empty."""
     return [
         (xxh3_64_digest(content) if time == -1 else _short_mark(content, time))
-        if type(payload) is bytes
-        and type(there) is bytes
-        and time == time_there
-        and type(time) is int
-        and time >= -1
-        and (content := plain_content(there))
-        and content == plain_content(payload)
+        if time == time_there and type(time) is int and time >= -1 and (content := common_content(there, payload))
         else b""
         for payload, time, there, time_there in zip(
             values.payloads, values.times, found.payloads, found.times, strict=True

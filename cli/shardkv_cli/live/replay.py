@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from math import inf
+from typing import Final
 
 from shardkv.keyspace.slots import key_slot
 
@@ -22,6 +23,9 @@ from .sending import agrees, batch_of
 from .servers import PORTION, is_temporary
 from .target import Target
 from .vector_updates import VectorUpdates
+
+#: So much of the stream is parsed at once. Parsed changes take ten times the memory.
+PARSED_BYTES: Final = 1 << 18
 
 
 class Replay:
@@ -67,34 +71,35 @@ class Replay:
 
     def hold_back(self) -> None:
         """Parse the stream without applying it: the keys that it changes are in doubt. Changes without keys wait."""
-        self._pull()
-        for _ in range(len(self.waiting)):
-            change = self.waiting.popleft()
-            if change.treatment in (Treatment.AS_IT_IS, Treatment.READ_ANEW):
-                self._doubt_keys_of(change)
-            else:
-                self.waiting.append(change)
+        has_more = True
+        while has_more:
+            has_more = self._pull()
+            for _ in range(len(self.waiting)):
+                change = self.waiting.popleft()
+                if change.treatment in (Treatment.AS_IT_IS, Treatment.READ_ANEW):
+                    self._doubt_keys_of(change)
+                else:
+                    self.waiting.append(change)
 
     async def hold_back_until(self, history: str, offset: int) -> None:
         """The same, once the stream has arrived up to an offset."""
-        await self._receive(history, offset)
         self.hold_back()
+        while not self._has_parsed(history, offset):
+            await self.feed.more(PAUSE)
+            self.hold_back()
 
-    def _pull(self) -> None:
-        """Parse the received stream."""
+    def _pull(self) -> bool:
+        """Parse some of the received stream. Returns whether there was any."""
         if self.feed.snapshot is not None:
             raise SourceChanged
-        self.waiting += self._cutter.feed(self.feed.take())
+        self.waiting += self._cutter.feed(data := self.feed.take(PARSED_BYTES))
+        return bool(data)
 
-    async def _receive(self, history: str, offset: int) -> None:
-        """Parse the stream up to an offset. Raises SourceChanged also if a failover makes that meaningless."""
-        while True:
-            self._pull()
-            if self.feed.history != history:
-                raise SourceChanged
-            if self._cutter.offset >= offset:
-                return
-            await self.feed.more(PAUSE)
+    def _has_parsed(self, history: str, offset: int) -> bool:
+        """Raises SourceChanged if a failover has made the offset meaningless."""
+        if self.feed.history != history:
+            raise SourceChanged
+        return self._cutter.offset >= offset
 
     def _doubt_keys_of(self, change: Change) -> None:
         for step in change.steps:
@@ -107,13 +112,20 @@ class Replay:
 
     async def advance(self) -> None:
         """Apply all changes that have arrived."""
-        self._pull()
-        await self._apply(inf)
+        arrived, has_more = self.feed.received, True
+        while has_more:
+            has_more = self._pull() and self._cutter.offset < arrived
+            await self._apply(inf)
 
     async def reach(self, history: str, offset: int) -> None:
         """Advance the target to an offset of the source."""
-        await self._receive(history, offset)
-        await self._apply(offset)
+        while True:
+            had_any, is_there = self._pull(), self._has_parsed(history, offset)
+            await self._apply(offset)
+            if is_there:
+                return
+            if not had_any:
+                await self.feed.more(PAUSE)
 
     async def read(self, names: list[Name]) -> dict[Name, Value | None]:
         """Read keys from the source and advance the target to the same offset. Keys that changed meanwhile are

@@ -17,7 +17,8 @@ from ..client import Reply
 from ..cluster.view import SLOTS, parse_info, parse_nodes
 from ..exits import Failure
 from ..server_texts import Error, says
-from .changes import Name, Step
+from .bulk import read_keys
+from .changes import Name, Step, by_database
 from .feed import PATIENCE, PAUSE
 from .gate import OWN_DATA, Gate
 from .patience import Patience
@@ -91,15 +92,12 @@ class Target:
 
     async def back_off(self, parcels: Sequence[RequestBatch], answers: Sequence[Answer]) -> None:
         """Wait briefly after an error. Raises Failure if it is permanent or has lasted too long."""
-        await self._back_off(parcels, answers, self._writing)
-
-    async def _back_off(self, parcels: Sequence[RequestBatch], answers: Sequence[Answer], patience: Patience) -> None:
         for parcel, answer in zip(parcels, answers, strict=True):
             if error_in(answer):
-                await self._tolerate(answer, parcel.steps[0], patience)
+                await self._tolerate(answer, parcel.steps[0], self._writing)
                 return
         if parcels:
-            patience.renew()
+            self._writing.renew()
 
     async def _tolerate(self, answer: Answer, step: Step, patience: Patience) -> None:
         if not (is_temporary(answer) and patience.bears_failure()):
@@ -121,10 +119,20 @@ class Target:
 
     async def read(self, names: Sequence[Name]) -> dict[Name, Value | None]:
         """The values of keys, without those that cannot be read just now. Raises Failure."""
-        parcels = [RequestBatch(key_slot(name[1]), steps_for([name])) for name in names]
-        answers = await self.servers.send(parcels)
-        await self._back_off(parcels, answers, self._reading)
-        return _values(names, answers)
+        values: dict[Name, Value | None] = {}
+        errors: list[Answer] = []
+        for database, keys in by_database(names).items():
+            found = await read_keys(self.servers, database, keys)
+            for at, key in enumerate(keys):
+                if (there := found.value(at)) is None and error_in(answer := found.answer(at)):
+                    errors.append(answer)
+                else:
+                    values[database, key] = there
+        if errors:
+            await self._tolerate(errors[0], (0, [b"DUMP"]), self._reading)
+        elif names:
+            self._reading.renew()
+        return values
 
     async def write(self, values: Mapping[Name, Value | None]) -> dict[Name, Value | None]:
         """Set or delete keys whose verdict allows that, and ``read`` them back. Raises Failure."""

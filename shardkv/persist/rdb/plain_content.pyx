@@ -197,3 +197,14 @@ def plain_content(bytes payload not None):
     else:
         is_read = rows.add_packed(&source, kind == TYPE_INTSET)
     return rows.content() if is_read and source.at == source.end else None
+
+
+def common_content(payload, other):
+    """The content of two payloads if both have the same. None otherwise, and for anything but bytes."""
+    if type(payload) is not bytes or type(other) is not bytes:
+        return None
+    cdef Py_ssize_t size = len(<bytes>payload)
+    content = plain_content(payload)
+    if content is None or (size == len(<bytes>other) and not memcmp(<char *>payload, <char *>other, size - FOOTER)):
+        return content
+    return content if content == plain_content(other) else None

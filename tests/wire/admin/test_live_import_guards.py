@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from shardkv_cli.cluster.view import parse_info
-from shardkv_cli.live import imported_keys, rounds
+from shardkv_cli.live import entry_table, imported_keys, rounds
 from shardkv_cli.live.following import Following
 from shardkv_cli.live.imported_keys import ImportedKeys, State
 from shardkv_cli.live.position import locked
@@ -194,6 +194,32 @@ def test_the_record_does_not_grow_with_keys_that_come_and_go(tmp_path: Path, mon
         file.write(b"torn")
     (later := ImportedKeys(path)).load()
     assert (later.exceeds(0), later.exceeds(1), later.fits((0, b"stays"), text_value(b"1"), 0)) == (True, False, True)
+
+
+def test_a_record_may_end_with_zeros_but_not_be_damaged(old: Server, run: Import, tmp_path: Path) -> None:
+    ask(old, "MSET", *range(100))
+    succeeds(run("--wait"))
+    record = (path := tmp_path / "position.keys").read_bytes()
+    for damage in (b"\0", b"?"):
+        path.write_bytes(record[:16] + damage + record[17:])
+        assert "position.keys is damaged" in fails(run("--wait"))
+    path.write_bytes(record + bytes(4096))
+    assert "already has" not in succeeds(run("--wait"))
+
+
+def test_a_record_that_does_not_fit_in_memory_applies_the_same_rule(
+    old: Server, new: Server, run: Import, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(entry_table, "RECENT_BYTES", 2000)
+    ask(old, "MSET", *range(6000))
+    succeeds(run("--wait"))
+    send(old, "INCR 0; DEL 2 4")
+    send(new, "INCR 6; DEL 4 8")
+    assert "in 2 key(s): '6', '8'." in fails(run("--wait"))
+    succeeds(run("--wait", "--replace"))
+    send(new, "SET 4 own")
+    assert "keeps 1 key(s)" in succeeds(run("--wait"))
+    assert ask(new, "MGET", 0, 2, 6, 8) == [b"2", None, b"7", b"9"]
 
 
 def test_two_imports_do_not_share_a_position_file(run: Import, tmp_path: Path) -> None:
