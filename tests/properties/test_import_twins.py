@@ -66,6 +66,19 @@ def test_the_marks_that_records_have_stored_never_change() -> None:
     assert " ".join(found) == "c03234fac12ac33c 820158618b18fb75 cf321ba7a20cb447 406dd4ea0fe955cf 90ea1cdce9730388"
 
 
+def test_streams_are_equal_however_they_are_divided_into_nodes() -> None:
+    def payload(node_size: int, changed: int = -1, deleted: int = 7) -> bytes:
+        kv = EngineClient()
+        kv("CONFIG", "SET", "stream-node-max-entries", node_size)
+        for number in range(1, 300):
+            kv("XADD", "k", number, "field", number + (number == changed))
+        kv("XDEL", "k", deleted)
+        return dump(kv.db.get(b"k"), CONFIG)
+
+    others = payload(3), payload(1000), payload(2, changed=50), payload(2, deleted=8)
+    assert [marks.same(payload(2), other) for other in others] == [True, True, False, False]
+
+
 def restores_in(data: bytes) -> list[Any]:
     found = []
     for database, keys, requests in snapshot.Restores(BytesIO(data)):

@@ -88,7 +88,7 @@ def test_the_values_that_0_11_has_recorded_still_count(old: Server, new: Server,
     words = ["import", f"redis://{place(old)}", "--to", place(new), "--position", str(tmp_path / "position")]
     subprocess.run([*V0_11.command()[:-1], "shardkv_cli.admin", *words, "--yes", "--wait"], check=True, cwd="/")
     send(old, "INCR a; INCR c; DEL gone; SADD tags z; XADD events 2 f v; PERSIST session")
-    send(new, "SET c 7; DEL b; SREM tags x; SADD tags x")  # The set has the same content in other bytes.
+    send(new, "SET c 7; DEL b; SREM tags x; SADD tags x; XCFGSET events IDMP-MAXSIZE 5")  # Only two values differ.
     files = files_in(tmp_path)
     assert "in 2 key(s): 'b', 'c'." in fails(run("--wait"))
     assert files_in(tmp_path) == files

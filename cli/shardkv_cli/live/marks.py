@@ -17,9 +17,10 @@ from xxhash import xxh3_64_digest, xxh3_128_digest
 
 from shardkv.extensions import is_compiled
 from shardkv.persist.rdb.plain_content_pure import plain_content_of
+from shardkv.values.streams import StreamValue
 
 from ..exits import Failure
-from .reading import FOOTER, Value, Values, content_at, content_of, decoded, element_expiries
+from .reading import FOOTER, Value, Values, content_at, content_of, decoded, element_expiries, groups_of
 
 if is_compiled("shardkv.persist.rdb.plain_content"):
     from shardkv.persist.rdb.plain_content import common_content, plain_content
@@ -88,7 +89,15 @@ def fits(mark: bytes, value: Value | None, time: float) -> bool:
     if len(now := mark_of(value)) < _LONG.size:
         now = _long_mark(value, _held(value))
     _, whole_now, lasting_now, _, _ = _LONG.unpack(now)
-    return bool(whole == whole_now or (changes_at <= time and lasting == lasting_now))
+    return bool(whole == whole_now or (changes_at <= time and lasting == lasting_now) or _fits_0_11(whole, value))
+
+
+def _fits_0_11(whole: bytes, value: Value) -> bool:
+    """That version made the digest of a stream from a list of all its entries."""
+    held = _held(value)
+    if not isinstance(held, StreamValue):
+        return False
+    return whole == _digest(((list(held.digest_items()), held.last_id, groups_of(held)), value.expires_at))
 
 
 def has_payload(mark: bytes, value: Value) -> bool:

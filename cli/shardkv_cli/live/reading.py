@@ -27,6 +27,7 @@ from ..client import Reply
 from ..cluster.view import parse_info
 from ..exits import Failure
 from .changes import Name, Step
+from .stream_digests import entries_digest
 
 #: PEXPIRETIME's reply for a missing key.
 GONE: Final = -2
@@ -105,14 +106,18 @@ def content_of(held: Any, time: float) -> object:
         case ZSetValue():
             return {member: score + 0.0 for member, score in held.items()}  # Some encodings turn -0 into 0.
         case StreamValue():
-            groups = sorted(
-                (name, group.last_id, sorted((id, delivery.owner.name) for id, delivery in group.pending.items()))
-                for name, group in held.groups.items()
-            )
-            return list(held.digest_items()), held.last_id, groups
+            return entries_digest(held), held.last_id, groups_of(held)
         case bytes() | bytearray() if is_sketch(held):  # PFCOUNT writes the count into the string.
             return held[: _CACHED_COUNT.start], held[_CACHED_COUNT.stop :]
     return digest_value(_NOWHERE, b"", held)
+
+
+def groups_of(stream: StreamValue) -> object:
+    """The positions and the pending entries of its consumer groups."""
+    return sorted(
+        (name, group.last_id, sorted((id, delivery.owner.name) for id, delivery in group.pending.items()))
+        for name, group in stream.groups.items()
+    )
 
 
 def element_expiries(held: Any) -> Mapping[bytes, int]:
