@@ -48,6 +48,7 @@ TABLES: Final = {
     "large-data": "BGSAVE, full syncs and a restart with a gigabyte, under writes, beside Redis 8.8",
     "restarts": "a rolling restart and check --data in the production configuration with a gigabyte, under writes",
     "migration": "moving a third of a gigabyte to another shard, under writes, beside Redis 8.8",
+    "live-import": "importing two million keys from Redis 8.8 beside REPLICAOF; RESTORE and DUMP beside Redis",
     "short-timeout": "failovers with a node timeout of 500 ms, a gigabyte, rewrites and slow requests (ten minutes)",
     "scripts": "EVALSHA of a GET, of ten INCRs and of a loop",
     "bulk": "very many commands in one script and in one transaction",
