@@ -44,6 +44,7 @@ R = TypeVar("R")
 SCAN_COUNT = 500
 FILE: Final = click.Path(exists=True, dir_okay=False)
 _SOURCE_LOGIN: Final = "give the password with --from-password or SHARDKV_FROM_PASSWORD, and its user with --from-user"
+_SOURCE_OPTIONS: Final = (_SOURCE_LOGIN, "--from-", "rediss://")
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,6 +149,8 @@ def import_keys(
                                        follows its writes, and reports when to switch
     import NEW --from OLD              moves the keys of a standalone server
 
+    A live import that follows its source does the cutover on SIGUSR1, as with --hold 60.
+
     To resume after an interruption, run it again (with --from and --copy, add --replace).
     """
     outside = source or address
@@ -159,7 +162,7 @@ def import_keys(
             raise click.UsageError("--copy is for --from: a live import leaves all keys where they are")
         with errors_as_json(as_json, command="import", result="failed"):
             import_options = ImportOptions(replace, wait, hold, position, yes, dry_run, as_json)
-            old = Access(*credentials, access.timeout, secure, _SOURCE_LOGIN)
+            old = Access(*credentials, access.timeout, secure, *_SOURCE_OPTIONS)
             import_live(address.address, old, to or Address("127.0.0.1", USUAL_PORT), access, import_options)
         return
     if to is not None or wait or hold is not None or position is not None:
@@ -168,7 +171,7 @@ def import_keys(
         )
     limit = access.timeout + MIGRATE_TIMEOUT_MS / 1000
     tls = secure if any(files) else access.tls or secure
-    there = Access(*credentials, limit, tls, _SOURCE_LOGIN)
+    there = Access(*credentials, limit, tls, *_SOURCE_OPTIONS)
     migrate_all(address.address, source.address, there, access, copy, replace, yes, dry_run, as_json)
 
 
@@ -215,8 +218,8 @@ async def _scan(source: Client) -> AsyncGenerator[list[bytes], None]:
     """The pages of one whole SCAN."""
     cursor = None
     while cursor != b"0":
-        cursor, names = page_in([await source.ask("SCAN", cursor or 0, "COUNT", SCAN_COUNT)], 0, source.address)
-        yield [key for _, key in names]
+        cursor, keys = page_in([await source.ask("SCAN", cursor or 0, "COUNT", SCAN_COUNT)], source.address)
+        yield keys
 
 
 def _may_have_path_hashes(info: dict[str, str]) -> bool:

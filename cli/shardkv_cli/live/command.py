@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import dataclasses
+import os
 from collections.abc import Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -18,11 +19,12 @@ from .display import Display
 from .dry_run import predict_refusal
 from .examination import Examination
 from .feed import Feed
-from .following import Following, ImportProgress
+from .following import SIGNALLED_HOLD_SECONDS, Following, ImportProgress
 from .imported_keys import ImportedKeys, record_path
 from .permit import Permit, counted
 from .plan import ImportPlan, plan_import, usual_positions
 from .position import InUse, end_position, locked
+from .saved_values import SavedValues
 from .servers import reach
 from .shard_importer import ShardImporter
 from .source import Shard
@@ -65,14 +67,15 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
     print_lines(options.as_json, *_described(plan, source, to))
     if options.dry_run:
         permit = _permit(plan, path, replace=options.replace)
-        run(lambda: predict_refusal(plan, outside, access, permit))
+        with closing(permit.imported), closing(SavedValues(None)) as saved:
+            run(lambda: predict_refusal(plan, outside, access, permit, saved))
         _warn_of_adopted(permit)
         finish("import", "planned", options.as_json, "Nothing was changed (--dry-run).", keys=plan.total)
         return
     confirmed(_question(plan, source, to, replace=options.replace), yes=options.yes)
 
     async def go() -> Following:
-        carriers = await _importers(plan, outside, access, permit)
+        carriers = await _importers(plan, outside, access, permit, saved)
         following = Following(carriers, outside, plan.position, path, display.update)
 
         def in_step(seen: ImportProgress) -> None:
@@ -85,13 +88,15 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
     with ExitStack() as locks:
         plan = planned(path := _lock_one(paths(), locks))  # Another import may have run since the question.
         permit = _permit(plan, path, replace=options.replace)
+        locks.callback(permit.imported.close)
+        saved = locks.enter_context(closing(SavedValues(path)))
         try:
             with Display(plan.total, quiet=options.as_json) as display:
                 following = run(go)
         finally:
             if permit.imported.is_saved:  # A run that is refused takes nothing over.
                 _warn_of_adopted(permit)
-        _conclude(following, source, to, path, options)
+        _conclude(following, source, to, path, options, saved.files)
 
 
 def _lock_one(paths: Sequence[Path], locks: ExitStack) -> Path:
@@ -124,14 +129,16 @@ def _permit(plan: ImportPlan, path: Path, *, replace: bool) -> Permit:
     caught_up = position.followed
     if not plan.continues:
         imported.release()
-        caught_up = bool(imported)
+        caught_up = imported.exceeds(0)
     return Permit(imported, replace, caught_up, set(position.servers), set(position.sources))
 
 
-def _conclude(following: Following, source: Address, to: Address, path: Path, options: ImportOptions) -> None:
+def _conclude(
+    following: Following, source: Address, to: Address, path: Path, options: ImportOptions, saved: Sequence[Path]
+) -> None:
     """Print the outcome. Raises Failure if the target is incomplete."""
     standing = following.standing
-    complete = following.held if options.hold is not None else following.verified
+    complete = following.held if following.hold is not None or options.hold is not None else following.verified
     if not complete:
         raise Failure(f"interrupted: {to} does not have everything yet; the same command resumes from here")
     show(*(f"Warning: {warning}." for warning in following.warnings), err=True)
@@ -139,7 +146,7 @@ def _conclude(following: Following, source: Address, to: Address, path: Path, op
         end_position(path)  # A later import starts from scratch, but the record shows what clients delete.
         outcome, lag = "held", 0
         line = (
-            f"Nothing is missing. {source} has paused writes for {options.hold:g} s, of which "
+            f"Nothing is missing. {source} has paused writes for {following.hold:g} s, of which "
             f"{following.pause_left:.1f} are left: switch the clients to {to} now. "
             "Stop the source within that time, or it acknowledges the writes that wait there, and they are lost."
         )
@@ -155,6 +162,7 @@ def _conclude(following: Following, source: Address, to: Address, path: Path, op
         compared=standing.compared,
         differed=standing.differed,
         lag=lag,
+        **{"saved": list(map(str, saved))} if saved else {},
     )
 
 
@@ -187,18 +195,20 @@ def _moment(seen: ImportProgress, source: Address, to: Address, options: ImportO
     lines = [f"In sync: {to} has everything that {source} has ({equal})."]
     if options.follows:
         lines += [
-            "To switch without losing a write, press Ctrl-C and run the same command with --hold 60"
-            f"{' and' * options.replace}{_LATER * options.replace}:",
-            "it resumes, pauses writes, copies the last ones, and reports when to switch the clients.",
+            f"To switch without losing a write, run: kill -USR1 {os.getpid()}",
+            f"The import then pauses writes for {SIGNALLED_HOLD_SECONDS:g} s, copies the last ones, and reports when "
+            "to switch the clients.",
+            f"For another time, press Ctrl-C and run the same command with --hold SECONDS"
+            f"{' and' * options.replace}{_LATER * options.replace}.",
         ]
     return lines
 
 
 async def _importers(
-    plan: ImportPlan, outside: Access, access: Access, permit: Permit
+    plan: ImportPlan, outside: Access, access: Access, permit: Permit, saved: SavedValues
 ) -> list[tuple[Shard, ShardImporter]]:
     """One for each primary of the source, each with connections of its own."""
-    position, examination = plan.position, Examination(permit)
+    position, examination = plan.position, Examination(permit, saved)
     carriers = []
     for shard in plan.source.shards:
         part = position.part(shard.slots)
@@ -209,7 +219,6 @@ async def _importers(
             outside,
             shard.scope,
             place=(part.offset, part.database) if part else None,
-            earlier=position.reached,
             permit=permit,
             examination=examination,
         )

@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 from itertools import chain, islice
 from typing import Final
 
 import trio
 
-from shardkv.keyspace.slots import key_slot
-
 from ..access import Access
 from ..exits import Failure
 from ..module_data import requests_for
 from .changes import Place, UnsupportedChange
 from .comparison import KEYS_READ, Comparison
-from .continuity import Reached
 from .defining import define, define_indexes
 from .examination import Examination
 from .examiner import Examiner
@@ -24,12 +21,10 @@ from .feed import PAUSE, Feed, Snapshot
 from .permit import Permit
 from .primary import Primary, SourceChanged
 from .replay import Replay
-from .servers import PORTION, RequestBatch, Servers
-from .snapshot import Restores
+from .servers import Servers
+from .snapshot import Portion, Restores
 from .target import Target
 
-#: The approximate bytes of values in flight to the target.
-PORTION_BYTES: Final = 4 << 20
 #: How often a shard looks whether the others have finished their examination.
 POLL_SECONDS: Final = 0.05
 #: How long a run that ends may take to record the results of its last changes.
@@ -37,8 +32,7 @@ LAST_READ_SECONDS: Final = 5.0
 
 
 class ShardImporter:
-    """``scope``: the primary's slots, None for a standalone server. ``place``: where an earlier run stopped.
-    ``earlier``: what that run had reached, in any shard."""
+    """``scope``: the primary's slots, None for a standalone server. ``place``: where an earlier run stopped."""
 
     def __init__(
         self,
@@ -48,7 +42,6 @@ class ShardImporter:
         scope: frozenset[int] | None,
         *,
         place: Place | None,
-        earlier: Sequence[Reached],
         permit: Permit,
         examination: Examination,
     ) -> None:
@@ -62,9 +55,9 @@ class ShardImporter:
         self._is_following = False  #: it is in a turn that applies the stream
         self._is_ending = False  #: it begins no more turns
         self._emptied = permit.emptied  #: as of the last copy
-        self.replay = Replay(feed, self._primary, self._target, place, earlier)
+        self.replay = Replay(feed, self._primary, self._target, place)
         self.comparison = Comparison(self.replay)
-        self.examiner = Examiner(examination, self.replay, self.comparison, earlier)
+        self.examiner = Examiner(examination, self.replay, self.comparison)
 
     @property
     def offset(self) -> int:
@@ -192,26 +185,20 @@ class ShardImporter:
         self.replay.restart(snapshot, restores.selected)
         await self._examine()
         self._emptied = self.permit.emptied
-        parcels: list[RequestBatch] = []
-        size = 0
-        for name, request in chain(first, entries):
-            if not self._primary.owns(name):
-                continue
-            parcels.append(RequestBatch(key_slot(name[1]), [(name[0], request)], names=[name]))
-            size += len(request[3])
-            if len(parcels) >= PORTION or size >= PORTION_BYTES:
-                await self._restore(parcels)
-                parcels, size = [], 0
-        await self._restore(parcels)
+        for portion in chain(first, entries):
+            await self._restore(portion)
         for code in restores.libraries:
             await define(self._target, (0, [b"FUNCTION", b"LOAD", b"REPLACE", code]))
         await define_indexes(self._target, requests_for(restores.module_data, replace=False))
         self.comparison.start_over()  # That also finds the keys of an earlier copy that the source has deleted since.
         self.replay.copying = False
 
-    async def _restore(self, parcels: list[RequestBatch]) -> None:
+    async def _restore(self, portion: Portion) -> None:
         """Send the snapshot's keys. Those that somebody else has written on the target are in doubt."""
-        for name in await self._target.restore(parcels):
+        database, keys, requests = portion
+        if len(owned := self._primary.owned(keys)) < len(keys):
+            keys, requests = owned, list(map(dict(zip(keys, requests, strict=True)).__getitem__, owned))
+        for name in await self._target.restore(database, keys, requests):
             self.replay.doubt(name)
-        self.copied += len(parcels)
+        self.copied += len(keys)
         self.replay.hold_back()

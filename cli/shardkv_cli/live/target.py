@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping, Sequence
+from itertools import compress
 from typing import Final
 
 import trio
 
 from shardkv.keyspace.slots import key_slot
+from shardkv.resp.parser import RequestParser
 
 from ..address import Address
 from ..client import Reply
@@ -16,7 +18,8 @@ from ..exits import Failure
 from ..server_texts import Error, says
 from ..slots import SLOTS
 from ..survey.view import parse_info, parse_nodes
-from .changes import Name, Step
+from .bulk import read_keys
+from .changes import Name, Step, by_database
 from .feed import PATIENCE, PAUSE
 from .gate import OWN_DATA, Gate
 from .patience import Patience
@@ -73,29 +76,29 @@ class Target:
         self.distrusted = True
         await self.servers.refresh_topology()
 
-    async def restore(self, parcels: Sequence[RequestBatch]) -> list[Name]:
+    async def restore(self, database: int, keys: list[bytes], requests: list[bytes]) -> list[Name]:
         """Send a snapshot's keys until that succeeds, and return those that the gate has refused. Raises Failure on a
         permanent error."""
         refused: list[Name] = []
-        while parcels:
-            answers = await self.gate.send(parcels, restores=True)
-            refused += [each.names[0] for each, answer in zip(parcels, answers, strict=True) if answer is OWN_DATA]
-            answers = [[] if answer is OWN_DATA else answer for answer in answers]
-            await self.back_off(parcels, answers)
-            parcels = [parcel for parcel, answer in zip(parcels, answers, strict=True) if error_in(answer)]
+        while failed := await self.gate.restore(database, keys, requests):
+            refused += [(database, key) for key, answer in failed.items() if answer is OWN_DATA]
+            again = [failed.get(key, OWN_DATA) is not OWN_DATA for key in keys]
+            if not any(again):
+                break
+            keys, requests = list(compress(keys, again)), list(compress(requests, again))
+            (words,) = RequestParser().feed(requests[0])
+            await self._tolerate(failed[keys[0]], (database, words), self._writing)
+        self._writing.renew()
         return refused
 
     async def back_off(self, parcels: Sequence[RequestBatch], answers: Sequence[Answer]) -> None:
         """Wait briefly after an error. Raises Failure if it is permanent or has lasted too long."""
-        await self._back_off(parcels, answers, self._writing)
-
-    async def _back_off(self, parcels: Sequence[RequestBatch], answers: Sequence[Answer], patience: Patience) -> None:
         for parcel, answer in zip(parcels, answers, strict=True):
             if error_in(answer):
-                await self._tolerate(answer, parcel.steps[0], patience)
+                await self._tolerate(answer, parcel.steps[0], self._writing)
                 return
         if parcels:
-            patience.renew()
+            self._writing.renew()
 
     async def _tolerate(self, answer: Answer, step: Step, patience: Patience) -> None:
         if not (is_temporary(answer) and patience.bears_failure()):
@@ -117,10 +120,20 @@ class Target:
 
     async def read(self, names: Sequence[Name]) -> dict[Name, Value | None]:
         """The values of keys, without those that cannot be read just now. Raises Failure."""
-        parcels = [RequestBatch(key_slot(name[1]), steps_for([name])) for name in names]
-        answers = await self.servers.send(parcels)
-        await self._back_off(parcels, answers, self._reading)
-        return _values(names, answers)
+        values: dict[Name, Value | None] = {}
+        errors: list[Answer] = []
+        for database, keys in by_database(names).items():
+            found = await read_keys(self.servers, database, keys)
+            for at, key in enumerate(keys):
+                if (there := found.value(at)) is None and error_in(answer := found.answer(at)):
+                    errors.append(answer)
+                else:
+                    values[database, key] = there
+        if errors:
+            await self._tolerate(errors[0], (0, [b"DUMP"]), self._reading)
+        elif names:
+            self._reading.renew()
+        return values
 
     async def write(self, values: Mapping[Name, Value | None]) -> dict[Name, Value | None]:
         """Set or delete keys whose verdict allows that, and ``read`` them back. Raises Failure."""
@@ -210,7 +223,7 @@ class Target:
             await self._tolerate_in_scan(failure)
             return []
 
-    async def scan(self, place: Address, cursor: bytes, database: int) -> tuple[bytes, list[Name]]:
+    async def scan(self, place: Address, cursor: bytes, database: int) -> tuple[bytes, list[bytes]]:
         """The next cursor and a page of a primary's keys. An error ends the scan, and the target is distrusted."""
         try:
             return await self.servers.scan(place, cursor, database)
@@ -227,7 +240,7 @@ class Target:
             for database in await self.databases(place):
                 cursor = b""
                 while cursor != b"0":
-                    cursor, names = await self.scan(place, cursor or b"0", database)
-                    if any(map(is_wanted, names)):
+                    cursor, keys = await self.scan(place, cursor or b"0", database)
+                    if any(is_wanted((database, key)) for key in keys):
                         return True
         return False
