@@ -56,6 +56,7 @@ nav:
   - Operating:
       - Operating a cluster: operating.md
       - Bad days: bad-days.md
+      - Backups: backups.md
       - Monitoring: monitoring.md
       - Configuring: configuring.md
       - Sizing: sizing.md
@@ -72,6 +73,7 @@ nav:
       - Differences from Redis: differences.md
       - Performance: performance.md
       - Further figures: further-figures.md
+      - The import in detail: import.md
       - How a node behaves: node-behaviour.md
       - A stop in detail: stopping.md
       - Moving slots: moving-slots.md
