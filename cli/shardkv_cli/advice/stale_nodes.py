@@ -11,6 +11,7 @@ from typing import Final
 from ..shell_commands import admin_command
 from ..survey.copies import takeover_by
 from ..survey.reports import NodeReport, Survey
+from ..survey.verdicts import was_reset
 from .findings import Advice, Finding
 
 _FOR_LONE_PRIMARY: Final = Advice(
@@ -33,7 +34,8 @@ def stale_nodes(seen: Survey) -> Iterator[tuple[Finding, Advice]]:
             text = f"{node.address} has forgotten that it is a primary, because its disk is an older one"
             yield Finding("rolled-back", text, (str(node.address),)), _for_rolled_back(seen, node, followers)
         elif is_alone and any(each.keys and not each.refuses_full_sync for each in followers):
-            text = f"{node.address} knows no other node, although it has replicas with keys"
+            cause = "got CLUSTER RESET, and " if was_reset(seen, node) else ""
+            text = f"{node.address} {cause}knows no other node, although it has replicas with keys"
             yield Finding("lone-primary", text, (str(node.address),)), _FOR_LONE_PRIMARY
     for node in running:
         place = (str(node.address),)
