@@ -177,16 +177,21 @@ class Bridge:
         if self._clocks.engine() < self._time.lease and not (self._postpones or self._late_orders):
             return
         if self._engine.scripts.running is not None:
-            return  # A busy script runs to its end, and other clients only get BUSY.
+            self._resume_requests()  # A busy script runs to its end. Other clients get BUSY, or may kill it.
+            return
         while self._late_orders:
             self._apply(self._late_orders.pop(0))
         if self._clocks.engine() >= self._time.lease and not self._pass_lease_on():
             self._time.lease = FOREVER  # The machine now decides when to resume.
             self._driver.submit(Tick())
+        self._resume_requests()
+        self._replies.request_end_of_round()  # for the clients that the machine has woken
+
+    def _resume_requests(self) -> None:
         if self._postpones:
             self._postpones = False
             self._engine.readiness.unpause(Reason.LEASE)
-        self._replies.request_end_of_round()  # for the clients that this has woken
+            self._replies.request_end_of_round()
 
     def _postpone_requests(self) -> None:
         self._replies.request_end_of_round()

@@ -80,6 +80,8 @@ class Spanning:
             if outcome.replies is None:
                 reply_to_client(outcome.reply if refused and not is_pipeline else None)
             else:
+                if session.blocked is not None:
+                    session.blocked.done = True
                 self.after_effects(outcome.written, join_and_reply, outcome.replies)
 
         def join_and_reply(replies: list[bytes]) -> None:

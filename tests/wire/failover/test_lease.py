@@ -84,3 +84,15 @@ def test_a_primary_without_its_lease_refuses_writes_without_keys():
             assert says(primary, request, "CLUSTERDOWN"), request
         ask(primary, "DEBUG PARTITION")
         wait_for(lambda: says(primary, "FLUSHALL", "OK"), 30)
+
+
+def test_a_busy_script_can_be_killed_after_its_transaction_has_outlasted_the_lease():
+    with one_shard(busy_reply_threshold=2500) as cluster:
+        primary = cluster.primary_of("b")
+        with Client(primary.host, primary.port, timeout=60) as client:
+            endless = "redis.log(redis.LOG_WARNING, 'endless') while true do end"
+            client.pipeline([("MULTI",), ("EVAL", SPIN, 0), ("PUBLISH", "news", 1), ("EVAL", endless, 0)])
+            with Client(primary.host, primary.port, timeout=60) as killer:
+                client.send("EXEC")
+                wait_for(lambda: "endless" in primary.log, 60)
+                assert killer("SCRIPT", "KILL") == "OK"
