@@ -231,7 +231,7 @@ projects: servers ## the test suites of public projects, and client libraries th
 	$(BIN)/python -m tests.projects $(ARGS)
 
 .PHONY: clients
-clients: servers ## real cluster clients and queue workers through restarts, resharding and a killed host, beside Redis (Debian; downloads; half an hour)
+clients: servers ## real cluster clients and queue workers through restarts, resharding and a killed host, beside Redis (Debian; downloads; 20 minutes on an idle machine)
 	$(BIN)/python -m tests.projects.clients $(ARGS)
 
 .PHONY: search-libraries

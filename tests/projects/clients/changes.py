@@ -104,13 +104,14 @@ def play_both(
 #: of harm. docs/clients.md gives the reason for each.
 KNOWN_CASES: Final = (
     ("ioredis", "replicas", SHORT_SCAN),
-    ("node-redis old", "replicas", FAILED),
     ("phpredis", "replicas", CRASH),
     ("phpredis", "replicas", FAILED),
     ("redis-rb", "default", FAILED),
     ("redis-rb old", "replicas", FAILED),
     ("redis-rb old", "replicas", SHORT_SCAN),
 )
+#: The same after a host was killed.
+KNOWN_AFTER_KILL: Final = (*KNOWN_CASES, ("node-redis old", "default", FAILED), ("node-redis old", "replicas", FAILED))
 
 
 def _is_worse(ours: int, theirs: int, kind: str) -> bool:
@@ -126,8 +127,8 @@ def faults(ours: Outcome, theirs: Outcome) -> Iterator[str]:
     for client, mode in ours.requests:
         for kind in KINDS:
             is_forbidden = kind in (WRONG, CRASH) or (kind, mode) == (FAILED, "default")
-            is_known = any(client.startswith(name) and (mode, kind) == tuple(case) for name, *case in KNOWN_CASES)
-            for planned in (True, False):
+            for planned, cases in ((True, KNOWN_CASES), (False, KNOWN_AFTER_KILL)):
+                is_known = any(client.startswith(name) and (mode, kind) == tuple(case) for name, *case in cases)
                 mine, other = (each.count(client, mode, kind, planned=planned) for each in (ours, theirs))
                 if not is_known and ((mine and planned and is_forbidden) or _is_worse(mine, other, kind)):
                     when = "planned work" if planned else KILL
