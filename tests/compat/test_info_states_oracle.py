@@ -12,13 +12,12 @@ from typing import Final
 
 import pytest
 
+from tests.compat.own_info_fields import OURS
 from tests.compat.versions import NEW_IN_INFO, holds
 from tests.support.oracle import Redis, Valkey
 from tests.support.processes import Node, OptionValue, Server, wait_for
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
-
-from .test_info_fields import OURS
 
 Make = Callable[..., Server]
 Fields = dict[str, dict[str, str]]

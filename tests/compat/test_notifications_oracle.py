@@ -10,7 +10,7 @@ from typing import Final
 import pytest
 
 from shardkv.commands import TABLE
-from tests.compat.test_pubsub_oracle import RESP2, RESP3, agree
+from tests.compat.pubsub_scenes import RESP2, RESP3, agree
 from tests.support.engine_client import EngineClient, decode_all
 from tests.support.oracle import Redis
 

@@ -12,13 +12,12 @@ from typing import Final
 
 import pytest
 
+from tests.compat.own_info_fields import OURS
 from tests.compat.versions import NEW_IN_INFO, holds
 from tests.support.oracle import SETTINGS, Redis
 from tests.support.processes import Node, Server, wait_for
 from tests.support.replication import replication
 from tests.support.wire import Client, request
-
-from .test_info_fields import OURS
 
 pytestmark = pytest.mark.wire
 

@@ -10,7 +10,7 @@ import pytest
 
 from shardkv.persist.rdb import opcodes
 from shardkv.persist.rdb.primitives import length_bytes, plain_string
-from tests.compat.test_rdb_oracle import SCORED, fill
+from tests.compat.rdb_content import SCORED, fill
 from tests.compat.versions import holds
 from tests.support.old_rdb import make_file, make_key, make_ziplist, make_zipmap
 from tests.support.oracle import SETTINGS, Redis

@@ -14,7 +14,7 @@ import pytest
 from shardkv_node.endpoint.listening import REPLICA_PORT_OFFSET
 from shardkv_node.process.log_queue import WAIT_VARIABLE
 
-from tests.faults.test_refusals import FailingNode, copy, info
+from tests.faults.refusing import FailingNode, copy, info
 from tests.support.any_cluster import ask
 from tests.support.ports import free_port
 from tests.support.processes import Node, OptionValue, wait_for

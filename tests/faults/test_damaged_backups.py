@@ -12,8 +12,8 @@ from random import Random
 
 import pytest
 
-from tests.properties.test_backup import admin
 from tests.support.any_cluster import any_cluster, place
+from tests.support.backup_clusters import admin
 from tests.support.mixed_writes import KINDS
 from tests.support.plain_reads import assert_equal, data_of
 from tests.support.processes import Node

@@ -21,7 +21,7 @@ from shardkv.persist.aof.records import Recorder
 from shardkv.persist.aof.rewriting import CommandSnapshot
 from shardkv.values.zsets import ZSetValue
 from tests.compat.machine.sequences import draw
-from tests.properties.test_propagation import EVERY, config, play, state
+from tests.properties.propagated import EVERY, config, play, state
 from tests.support.engine_client import EngineClient
 
 

@@ -1,31 +1,14 @@
 """Every compiled handler answers an ordinary request itself, and as its Python command does."""
 
-import sys
-
 import pytest
 
+from tests.properties.handler_calls import calls_the_python_function, command_of
 from tests.support.engine_client import EngineClient, FastPathClient
 
 from .handler_requests import REQUESTS, fill
 
 #: Their compiled versions replace the command's function instead of being handlers.
 LAUNCHERS = {"eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"}
-
-
-def command_of(kv, words):
-    table = kv.engine.commands.names.table
-    return table.get(f"{words[0]}|{words[1]}".lower() if words[1:] else "") or table[words[0].lower()]
-
-
-def calls_the_python_function(kv, words, may_fail=False):
-    code, calls = command_of(kv, words).run.__code__, []
-    sys.setprofile(lambda frame, event, _: calls.append(event) if frame.f_code is code else None)
-    try:
-        reply = kv.raw(*words)
-    finally:
-        sys.setprofile(None)
-    assert may_fail or not reply.startswith(b"-"), reply
-    return bool(calls)
 
 
 def test_every_path_has_a_request_here():

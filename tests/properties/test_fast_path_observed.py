@@ -4,12 +4,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from shardkv.engine.fast_path.events import EVENTS
+from tests.properties.fast_path_steps import REQUEST as ANY_REQUEST
+from tests.properties.handler_calls import calls_the_python_function, command_of
 from tests.support.engine_client import EngineClient, FastPathClient
 
 from . import fast_path_comparison as common
-from . import test_fast_path
 from .handler_requests import REQUESTS, fill
-from .test_fast_path_handlers import calls_the_python_function, command_of
 
 
 def lines(text):
@@ -42,7 +42,7 @@ SESSION = lines("""
     BLMOVE l l LEFT RIGHT 0.001 | BLMOVE l a LEFT UP 1 | CONFIG SET tracking-table-max-keys 2 | PUNSUBSCRIBE
 """)
 #: As one choice: ``one_of`` would otherwise weigh each of its two hundred forms like all of SESSION.
-REQUEST = st.tuples(st.one_of(common.REQUEST, test_fast_path.REQUEST)).map(lambda one: one[0])
+REQUEST = st.tuples(st.one_of(common.REQUEST, ANY_REQUEST)).map(lambda one: one[0])
 SCRIPT = st.tuples(st.sampled_from([[b"0"], [b"1", b"a"], [b"2", b"l", b"z"], [b"9"]]), REQUEST).map(
     lambda parts: [b"EVAL", b"return redis.pcall(unpack(ARGV))", *parts[0], *parts[1]]
 )

@@ -8,11 +8,11 @@ import pytest
 
 from shardkv.persist.rdb.payload import sealed
 from shardkv.values import listpack
+from tests.properties.handler_calls import calls_the_python_function
 from tests.support.accounting import assert_counted
 from tests.support.engine_client import BEGIN, EngineClient, FastPathClient
 
 from . import fast_path_comparison as common
-from .test_fast_path_handlers import calls_the_python_function
 
 SMALL = ["SET k text", "SET k 12", f"SET k {'x' * 2000}", "HSET k f 1 g v", f"HSET k f {'v' * 100}", "RPUSH k a 1"]
 SMALL += ["SADD k a 1", "SADD k 1 70000", "ZADD k 1.5 a 2 b", f"SADD k {'a' * 40} {'b' * 40}"]

@@ -8,11 +8,11 @@ from pathlib import Path
 from random import Random
 
 from shardkv.values import heap
+from tests.properties.embedding_requests import a_request
 from tests.support.accounting import assert_counted
 from tests.support.engine_client import EngineClient, FastPathClient
 
 from . import fast_path_comparison as common
-from .test_fast_path_embedding import a_request
 
 MB = 2**20
 

@@ -22,10 +22,8 @@ from shardkv.persist.rdb.plain_content_pure import plain_content_of
 from shardkv.persist.rdb.primitives import length_bytes, short_string
 from shardkv.resp.parser import RequestParser
 from shardkv.values import listpack
+from tests.properties.rdb_values import CONFIG, DIFFERENT, SMALL, VALUE, WORD
 from tests.support.engine_client import EngineClient
-
-from .test_rdb_round_trip import CONFIG, DIFFERENT, VALUE, WORD
-from .test_rdb_twins import SMALL
 
 #: A type and a value. Only Redis writes a set as a listpack.
 BODY = st.one_of(

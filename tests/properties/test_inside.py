@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from tests.properties.fast_path_steps import REQUEST, STEP, named
 from tests.support.engine_client import EngineClient, FastPathClient
 
 from . import fast_path_comparison as common
-from .test_fast_path import REQUEST, STEP, named
 
 #: The second gives a script's words in the forms that Lua has for them.
 SCRIPTS = st.sampled_from(

@@ -16,7 +16,7 @@ from shardkv.values.buckets import Elements
 from shardkv.values.order_pure import PlainOrder
 from shardkv.values.zsets import Order
 from tests.properties import fast_path_comparison as common
-from tests.properties.test_fast_path_handlers import calls_the_python_function
+from tests.properties.handler_calls import calls_the_python_function
 from tests.support.engine_client import EngineClient, FastPathClient, Stopwatch
 
 LARGE = """SMEMBERS s; HGETALL h; HVALS h; LRANGE l 3 -2; ZRANGE z 0 -1 WITHSCORES; ZREVRANGE z 5 -1; XRANGE x - +;

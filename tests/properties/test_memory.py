@@ -8,11 +8,11 @@ from random import Random
 import pytest
 
 from shardkv.extensions import PURE
+from tests.properties.embedding_requests import a_request
 from tests.support.accounting import assert_counted
 from tests.support.engine_client import EngineClient, FastPathClient
 
 from . import handler_requests
-from .test_fast_path_embedding import a_request
 
 #: Requests that put keys into schedules, or change objects without a write that is reported.
 MORE = """

@@ -41,22 +41,11 @@ from shardkv.values.streams.groups import Group
 from shardkv.values.streams.listpacks import read_node
 from shardkv.values.streams.nodes import Buffer
 from shardkv.values.zsets import ZSetValue
+from tests.properties.rdb_values import CONFIG, NOW, ROOMY, SMALL, VALUE, WORD, WORDS, streams
 from tests.support.engine_client import EngineClient
 
-from .test_rdb_round_trip import CONFIG, DIFFERENT, NOW, SCORE, VALUE, WORD, WORDS, streams
-
-ROOMY = load_config()
 PLAIN = (bytes, int, float, bytearray, type(None))
 
-#: Small collections under the usual limits, as most are.
-SMALL = st.one_of(
-    st.lists(DIFFERENT, min_size=2, max_size=2).map(
-        lambda two: HashValue.of([word for pair in zip(*two, strict=False) for word in pair], ROOMY)
-    ),
-    WORDS.map(lambda words: ListValue.of(words, -2)),
-    DIFFERENT.map(lambda words: SetValue.collected(words, ROOMY)),
-    st.dictionaries(WORD, SCORE, min_size=1, max_size=14).map(lambda scores: ZSetValue.of(scores, ROOMY)),
-)
 KEY = st.binary(max_size=8) | WORD | st.sampled_from([b"{tag}:%d" % number for number in range(9)])
 KEYS = st.dictionaries(KEY, VALUE | SMALL | WORD, max_size=12)
 ROW_TYPES = (opcodes.SET, opcodes.HASH, opcodes.ZSET_2)

@@ -7,7 +7,7 @@ import pytest
 from tests.released.released import V0_1
 from tests.support.ports import free_port
 from tests.support.processes import Node
-from tests.wire.cluster.test_addresses import OPTIONS, cluster_of, start_anew
+from tests.wire.cluster.moving_nodes import OPTIONS, cluster_of, start_anew
 
 pytestmark = pytest.mark.wire
 

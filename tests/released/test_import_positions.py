@@ -8,22 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.properties.test_backup import library
 from tests.released.released import V0_9, V0_10, V0_11, ReleasedNode
 from tests.support.any_cluster import ask, place
+from tests.support.backup_clusters import library
 from tests.support.plain_reads import assert_equal, data_of
 from tests.support.processes import Server
-from tests.wire.admin.test_live_import_comparison import (
-    Import,
-    fails,
-    files_in,
-    new,
-    old,
-    overflow,
-    run,
-    send,
-    succeeds,
-)
+from tests.wire.admin.imports import Import, fails, files_in, new, old, overflow, run, send, succeeds
 
 __all__ = ["new", "old", "run"]  # fixtures
 

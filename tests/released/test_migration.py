@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from tests.released.new_data import OPTIONS
 from tests.released.released import V0_5_EARLY, V0_6, V0_7, V0_8
-from tests.released.test_new_data import OPTIONS
 from tests.support.processes import Node, wait_for
-from tests.wire.migration.test_slot_moves import job
+from tests.wire.migration.filled_slots import job
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 

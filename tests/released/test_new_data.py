@@ -5,16 +5,15 @@ from __future__ import annotations
 import pytest
 
 from shardkv.persist.rdb.payload import sealed
+from tests.released.new_data import OPTIONS
 from tests.released.released import BEFORE_MODULES, V0_1_THIRD, V0_8
 from tests.support.lines import ask
 from tests.support.oracle import SETTINGS
 from tests.support.processes import Node, wait_for
 from tests.support.replication import digests_agree, link_is_up
-from tests.wire.migration.test_cluster_migration import status
+from tests.support.slot_changes import status
 
 pytestmark = pytest.mark.wire
-
-OPTIONS = {**SETTINGS, "cluster_enabled": "yes", "repl_diskless_sync_delay": 0}
 
 
 @pytest.mark.parametrize("release", BEFORE_MODULES)

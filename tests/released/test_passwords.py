@@ -7,8 +7,8 @@ from contextlib import ExitStack
 import pytest
 
 from tests.released.released import RELEASES, V0_5_EARLY, is_since
+from tests.support.formed_clusters import addresses, admin
 from tests.support.processes import Node, wait_for
-from tests.wire.cluster.test_cluster import addresses, admin
 
 pytestmark = [pytest.mark.wire, pytest.mark.long]
 

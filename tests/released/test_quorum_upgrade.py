@@ -8,7 +8,7 @@ from shardkv import __version__
 from tests.released.released import V0_6, V0_7
 from tests.support.production import Production
 from tests.support.writers import Writer
-from tests.wire.quorum.test_who_answers import answer, info
+from tests.wire.quorum.answers import answer, info
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.properties.test_backup import admin, library
 from tests.released.released import LAST, RELEASES, V0_8, ReleasedNode
 from tests.support.any_cluster import any_cluster, ask, place
+from tests.support.backup_clusters import admin, library
 from tests.support.plain_reads import assert_equal, data_of
 from tests.support.processes import Node, wait_for
 

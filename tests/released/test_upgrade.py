@@ -15,9 +15,9 @@ from tests.released.content import READS, WRITES
 from tests.released.module_content import MODULE_READS, MODULE_WRITES
 from tests.released.released import EACH_RELEASE, V0_1_THIRD, is_since
 from tests.released.routing import answered_by
+from tests.support.formed_clusters import admin, redis_cli
 from tests.support.processes import Node, Server, wait_for
-from tests.wire.cluster.test_cluster import admin, redis_cli
-from tests.wire.migration.test_slot_moves import all_there, fill
+from tests.wire.migration.filled_slots import all_there, fill
 
 pytestmark = pytest.mark.wire
 

@@ -117,6 +117,11 @@ def test_a_value_with_a_private_meaning_is_used_in_one_module(pattern: str, home
     _nothing([line for line in _lines_with(re.compile(pattern)) if not line.startswith((home, "tests/"))])
 
 
+def test_no_test_file_imports_another() -> None:
+    """What several of them need stands in tests/support, or in a module beside them."""
+    _nothing(_lines_with(re.compile(r"^\s*(from [\w.]*\btest_\w+ import|(from [\w.]+ )?import [\w., ]*\btest_)")))
+
+
 def test_every_word_to_a_checker_has_its_reason_on_its_line() -> None:
     _nothing(_lines_with(SILENCED))
 

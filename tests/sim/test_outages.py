@@ -24,7 +24,7 @@ from tests.sim.outages import faults, search
 from tests.sim.outages.search import Case
 from tests.sim.outages.stories import change_the_set, move_a_slot
 from tests.sim.outages.world import MOVING
-from tests.sim.test_voter_rules import disable
+from tests.sim.rule_checks import disable
 
 
 def run(function, case):

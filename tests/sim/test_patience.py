@@ -14,8 +14,7 @@ from shardkv.cluster.quorum.leading import granted_by_acceptors_until, has_leade
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.durable_world import DurableWorld
 from tests.sim.outages.world import HOSTS, OutageWorld
-from tests.sim.test_serving import nothing_is_lost, three_hosts, until_in_sync, write
-from tests.sim.test_standby import members
+from tests.sim.three_hosts import members, nothing_is_lost, three_hosts, until_in_sync, write
 from tests.sim.voter_world import give_voters, one_shard
 
 

@@ -8,8 +8,8 @@ import pytest
 from shardkv_testing.simulation.network import Cluster
 
 from tests.sim.conftest import NODE_TIMEOUT
+from tests.sim.disturbances import KEYS, disturb
 from tests.sim.durable_world import DurableWorld
-from tests.sim.test_durability import KEYS, disturb
 
 LAG = 0.5
 DRIFT = 0.01

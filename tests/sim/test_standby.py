@@ -14,10 +14,10 @@ from shardkv.cluster.phases import Phase
 from shardkv.cluster.releases import Release
 from shardkv.resp.replies import OK
 from tests.sim.conftest import NODE_TIMEOUT
+from tests.sim.disturbances import KEYS
 from tests.sim.durable_world import STEP
 from tests.sim.liveness import expect_service
-from tests.sim.test_durability import KEYS
-from tests.sim.test_serving import VALUES, nothing_is_lost, three_hosts, until_in_sync
+from tests.sim.three_hosts import VALUES, members, nothing_is_lost, three_hosts, until_in_sync
 
 FAR = 0.1
 
@@ -36,11 +36,6 @@ def write_for(world, seconds, name="n0"):
         world.wait(0.01)
     assert len(world.operations) > first
     return max(min(each.ended, world.now) - each.began for each in world.operations[first:])
-
-
-def members(world, name="n0"):
-    noted = world.view(name).in_sync[world.view(name).me.shard_id]
-    return {other for other in world.hosts if noted.names(world.id(other))}
 
 
 def with_a_standby(seed, **settings):

@@ -11,8 +11,8 @@ import pytest
 
 from tests.sim import transaction_mutations as mutations
 from tests.sim.elected_world import ElectedWorld
-from tests.sim.test_transactions import seeds
 from tests.sim.transaction_histories import LIBRARY, History
+from tests.sim.transaction_seeds import seeds
 
 #: The chance of a fault after each event.
 FAULTS = 0.002

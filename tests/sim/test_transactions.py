@@ -22,16 +22,11 @@ from tests.sim.transaction_mutations import (
     grants_on_demand_are_not_logged,
     primaries_without_slots_go_on,
 )
+from tests.sim.transaction_seeds import seeds
 from tests.sim.transaction_world import TransactionWorld
 
 #: The chance of a fault after each event.
 FAULTS = 0.008
-
-
-def seeds(seed: int, count: int) -> range:
-    if "HISTORIES" in os.environ:
-        return range(seed, seed + int(os.environ["HISTORIES"]))
-    return range(seed * 10_000, seed * 10_000 + count)
 
 
 def live_through(numbers: range, *, quorum: bool, fast_paths: bool = False) -> Counter[str]:

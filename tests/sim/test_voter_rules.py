@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import os
 from dataclasses import replace
 from itertools import combinations
 from random import Random
@@ -31,6 +30,7 @@ from shardkv.cluster.topology.nodes import FAIL
 from shardkv.cluster.voters import ballots, changes, leases
 from shardkv.resp.replies import OK
 from tests.sim.conftest import NODE_TIMEOUT
+from tests.sim.rule_checks import disable, expect, histories
 from tests.sim.voter_world import Violation, VoterWorld, one_shard
 
 EVERYTHING = object
@@ -38,11 +38,6 @@ EVERYTHING = object
 
 def ids_of(world, *names):
     return tuple(sorted(map(world.id, names)))
-
-
-def expect(condition, story):
-    if not condition:
-        raise Violation(story)
 
 
 def stands(world, name):
@@ -265,10 +260,6 @@ def keep_own_vote_in_memory(patch):
     patch.setattr(election, "_vote", lambda core, asked: asked.header.sender == core.view.myself or vote(core, asked))
 
 
-def disable(module, name, result):
-    return lambda patch: patch.setattr(module, name, lambda *_, **__: result)
-
-
 def forget_leaders(patch):
     """A voter neither refuses a replaced primary nor tells it of its successor."""
     patch.setattr(message_handling, "later_leader", lambda *_: None)
@@ -344,12 +335,6 @@ def live_through(seed: int) -> VoterWorld:
     world.until(lambda: world.agreed() and world.writer() is not None, 120, "peace after the faults")
     world.check()
     return world
-
-
-def histories(seed, count):
-    if "HISTORIES" in os.environ:
-        return range(seed, seed + int(os.environ["HISTORIES"]))
-    return range(seed * 1000, seed * 1000 + count)
 
 
 @pytest.mark.parametrize("count", [10, pytest.param(1000, marks=pytest.mark.long)])

@@ -9,7 +9,7 @@ import pytest
 from shardkv.config import Config
 from shardkv.errors import ReplyError
 from shardkv.persist.rdb.payload import with_blessing
-from tests.spec.test_eviction import OUT, told
+from tests.spec.full_node import OUT, told
 from tests.support.engine_client import BEGIN, EngineClient, refused
 from tests.support.lines import BITMAP, ask, assert_copies_equal, loaded_from, snapshot_of
 

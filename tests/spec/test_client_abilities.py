@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from shardkv.state.client_pause import FOREVER, Reason
-from tests.spec.test_eviction import told
+from tests.spec.full_node import told
 from tests.support.engine_client import EngineClient, refused
 
 PRIMARY = "REDIRECT 10.0.0.1:7000"

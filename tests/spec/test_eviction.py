@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from random import Random
 
 import pytest
@@ -13,11 +12,11 @@ from shardkv.keyspace.database import Database
 from shardkv.keyspace.slots import SLOT_COUNT, key_slot
 from shardkv.persist.loading import LoadProgress
 from shardkv.state.keys import maxmemory
+from tests.spec.full_node import OUT, told
 from tests.support.accounting import assert_counted
 from tests.support.engine_client import EngineClient, FastPathClient, decode_all, refused
 from tests.support.wire_replies import Push
 
-OUT = "OOM command not allowed when used memory > 'maxmemory'."
 #: More than an empty node uses.
 ROOM = 4 * 2**20
 VALUE = "x" * 350
@@ -30,12 +29,6 @@ def limited(kv: EngineClient, policy: str, room: int = ROOM) -> None:
 def fill(kv: EngineClient, count: int, prefix: str = "key", *options: str) -> None:
     for number in range(count):
         kv("SET", f"{prefix}:{number}", VALUE, *options)
-
-
-def told(kv: EngineClient, section: str, field: str) -> str:
-    found = re.search(rf"^{field}:(.*)\r$", str(kv("INFO", section)), re.MULTILINE)
-    assert found is not None, field
-    return found[1]
 
 
 # ---- the limit

@@ -13,3 +13,9 @@ def blocks(page: str, kind: str, after: str = "") -> list[str]:
     """The code of one kind on a page, from the first occurrence of a text on."""
     text = (ROOT / page).read_text()
     return [code for found, code in BLOCK.findall(text, text.index(after)) if found == kind]
+
+
+def anchors(page: Path) -> set[str]:
+    """The fragments that GitHub makes of a page's headings."""
+    headings = re.findall(r"^#+ (.*)$", BLOCK.sub("", page.read_text()), re.MULTILINE)
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}

@@ -9,8 +9,6 @@ import pytest
 from click.testing import CliRunner
 from shardkv_cli.access import access_options
 from shardkv_cli.address import Address
-from shardkv_cli.advice.diagnosis import diagnose
-from shardkv_cli.advice.examination import examine
 from shardkv_cli.advice.recovery_plan import plan_shards
 from shardkv_cli.keeping.assessment import model_of
 from shardkv_cli.keeping.keeper import default_goal
@@ -21,13 +19,8 @@ from shardkv_cli.survey.copies import why_irreplaceable
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.phases import Phase
 from tests.support.certificates import Authority
-from tests.unit.test_admin_risks import but, cluster
-
-SHARD = cluster("a1 b1 c1", voters="a1 b1 c1", quorum=True)
-
-
-def said(seen):
-    return "\n".join(diagnose(seen, examine(seen))[0])
+from tests.unit.diagnoses import SHARD, said
+from tests.unit.surveys import but
 
 
 def test_a_node_that_only_the_tool_cannot_ask_is_not_given_up():

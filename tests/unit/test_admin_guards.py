@@ -36,8 +36,8 @@ from shardkv_cli.survey.verdicts import Verdict, verdict_on
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.phases import Phase, ReasonCode
 from shardkv.errors import ReplyError
-from tests.unit.test_admin_diagnosis import SHARD, said
-from tests.unit.test_admin_risks import but, cluster
+from tests.unit.diagnoses import SHARD, said
+from tests.unit.surveys import but, cluster
 
 TWO_SHARDS = cluster("a1 b1", "c1 d1", spares="e1", voters="a1 b1 e1")
 PLACE = Address("a", 1)

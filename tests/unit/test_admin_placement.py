@@ -22,7 +22,7 @@ from shardkv_cli.planning.placement import spreading_failovers
 from shardkv_cli.planning.plan import Member, plan
 from shardkv_cli.survey.tables import nodes_table
 
-from tests.unit.test_admin_risks import but, cluster, said
+from tests.unit.surveys import but, cluster, said
 
 
 def member(name, zone=""):

@@ -9,7 +9,7 @@ import pytest
 from shardkv_node.disk.durable_files import Disk
 from shardkv_node.process import clock
 
-from tests.unit.test_aof_crashes import Logged
+from tests.unit.logged_engine import Logged
 
 
 class SlowDisk(Disk):

@@ -7,7 +7,7 @@ from pathlib import Path
 from shardkv_node.disk.durable_files import Disk
 from shardkv_node.process.clock import stopwatch
 
-from tests.unit.test_aof_crashes import Logged
+from tests.unit.logged_engine import Logged
 
 
 def test_a_reply_follows_its_write_during_an_fsync_that_is_not_slow(tmp_path: Path) -> None:

@@ -16,8 +16,8 @@ from shardkv.cluster.orders import MeetNode
 from shardkv.cluster.settings import Settings
 from shardkv.cluster.topology.nodes import Node
 from shardkv.cluster.topology.view import ClusterView
-from tests.unit.test_bus_wire import meet
-from tests.unit.test_cluster_search import ME, OTHER, START, STRANGER, pong
+from tests.unit.bus_peers import meet
+from tests.unit.searching_node import ME, OTHER, START, STRANGER, pong
 
 PROVEN, MISSING, UNSUPPORTED = Credential.PROVEN, Credential.MISSING, Credential.UNSUPPORTED
 

@@ -11,7 +11,7 @@ from shardkv.cluster.bus.headers import LinkDecoder, pack_after
 from shardkv.cluster.bus.messages import VERSION, Ping
 from shardkv.cluster.bus.wire import BUS, Malformed
 from shardkv.cluster.failover.position import Position
-from tests.unit.test_bus_links import header
+from tests.unit.bus_peers import header
 
 FIRST = header("a")
 

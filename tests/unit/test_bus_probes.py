@@ -17,7 +17,7 @@ from shardkv.cluster.bus.handshake import Handshake
 from shardkv.cluster.bus.messages import Ping, Publish
 from shardkv.cluster.bus.probes import schedule_of
 from shardkv.cluster.events import LinkLost, LinkUp, Received
-from tests.unit.test_bus_links import HOST, SECRET, Peer, connected, header, listen, until
+from tests.unit.bus_peers import HOST, SECRET, Peer, connected, header, listen, until
 
 TIMEOUT = 2.0
 SCHEDULE = schedule_of(TIMEOUT, is_outbound=True)

@@ -23,6 +23,7 @@ from shardkv.cluster.bus.wire import (
     encode,
     frame,
 )
+from tests.unit.bus_peers import meet
 
 HEADER = Header("a" * 40, 5, 4, bytes(2048), None, 7, "10.0.0.1", 7000, 0, 17000, 1, 0, True, "b" * 40, "", "")
 
@@ -164,15 +165,6 @@ def test_a_cutter_can_be_asked_for_one_frame_and_keeps_the_rest() -> None:
 
 
 # ------------------------------------------------------------------------------------------ link set-up
-
-
-def meet(dialer: Handshake, acceptor: Handshake) -> None:
-    """Carries bytes between the two until both are silent."""
-    data = dialer.start() + acceptor.start()
-    sides = [acceptor, dialer]
-    while data:
-        data = sides[0].feed(data)
-        sides.reverse()
 
 
 def pair(dialer: bytes = b"", acceptor: bytes = b"", **changes: Any) -> tuple[Handshake, Handshake]:

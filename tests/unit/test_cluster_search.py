@@ -6,16 +6,14 @@ from random import Random
 
 import pytest
 
-from shardkv.cluster.bus.messages import Header, Ping, Pong
+from shardkv.cluster.bus.messages import Ping
 from shardkv.cluster.effects import Connect, Disconnect, Log, Resolve, Send
 from shardkv.cluster.events import LinkLost, LinkUp, Received, Resolved, Tick
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.settings import Settings
-from shardkv.cluster.topology.nodes import BITMAP_BYTES, MASTER, Node
+from shardkv.cluster.topology.nodes import Node
 from shardkv.cluster.topology.view import ClusterView
-
-START = 1_700_000_000.0
-ME, OTHER, STRANGER = "a" * 40, "b" * 40, "c" * 40
+from tests.unit.searching_node import ME, OTHER, START, STRANGER, pong
 
 
 class Lone:
@@ -47,18 +45,6 @@ class Lone:
         """What is dialled when a seed turns out to have these addresses."""
         event = Resolved(tuple((ip, 17000) for ip in ips))
         return [effect for effect in self.machine.handle(event, self.now) if isinstance(effect, Connect)]
-
-
-def pong(sender: str) -> Pong:
-    return Pong(
-        Header(
-            *(sender, 0, 0, bytes(BITMAP_BYTES), None, 0, "", 7000, 0, 17000, MASTER, 0),
-            ok=False,
-            shard_id=sender,
-            hostname="",
-            human_nodename="",
-        )
-    )
 
 
 def test_discovery_resolves_seeds_and_missing_hostnames_with_backoff() -> None:

@@ -10,8 +10,7 @@ import pytest
 from shardkv.config import Config
 from shardkv.keyspace.slot_tables import UNMAPPED_MOST
 from shardkv.state.keys.databases import BUSY_SECONDS
-from tests.properties.test_fast_path import FastPathClient
-from tests.support.engine_client import EngineClient
+from tests.support.engine_client import EngineClient, FastPathClient
 
 
 def adapt(kv: EngineClient) -> None:

@@ -13,32 +13,7 @@ from shardkv.errors import ReplyError
 from shardkv.state.sharding import revisions
 from shardkv.state.sharding.definitions import definitions_of
 from tests.support.engine_client import EngineClient
-
-
-def library(name, result=1):
-    return f"#!lua name={name}\nredis.register_function('{name}', function() return {result} end)"
-
-
-CREATED = [
-    split("FT.CREATE kept SCHEMA t TEXT"),
-    split("FT.CREATE gone SCHEMA t TEXT"),
-    ["FT.ALIASADD", "steady", "kept"],
-    ["FT.ALIASADD", "moved", "gone"],
-    ["FT.ALIASADD", "lost", "gone"],
-    split("FT.DICTADD words a b"),
-    ["FUNCTION", "LOAD", library("kept")],
-    ["FUNCTION", "LOAD", library("gone")],
-]
-CHANGED = [
-    split("FT.ALTER kept SCHEMA ADD weight NUMERIC"),
-    split("FT.SYNUPDATE kept 1 cat kitten"),
-    ["FT.ALIASUPDATE", "moved", "kept"],
-    ["FT.DROPINDEX", "gone"],
-    split("FT.CREATE later SCHEMA t TAG"),
-    ["FT.DICTDEL", "words", "a"],
-    ["FUNCTION", "LOAD", "REPLACE", library("kept", 2)],
-    ["FUNCTION", "DELETE", "gone"],
-]
+from tests.unit.sample_definitions import CHANGED, CREATED
 
 
 def shard(*requests):

@@ -13,7 +13,7 @@ from shardkv_node.cluster.nodes_file import NodesFile
 from shardkv_node.cluster.nodes_journal import NodesJournal
 
 from shardkv.cluster.topology import nodesconf
-from tests.unit.test_nodes_file import scenario, until, view_of
+from tests.unit.nodes_file_scenarios import scenario, until, view_of
 
 
 def test_a_torn_write_leaves_the_version_before_it(tmp_path: Path) -> None:

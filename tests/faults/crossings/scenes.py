@@ -8,7 +8,7 @@ import tempfile
 from shardkv_cli.survey.view import parse_info
 
 from shardkv.keyspace.slots import key_slot
-from tests.properties.test_backup import admin
+from tests.support.backup_clusters import admin
 from tests.support.processes import wait_for
 
 from .run import PATIENCE

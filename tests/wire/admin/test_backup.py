@@ -14,8 +14,8 @@ import pytest
 from shardkv_cli.commands import backup
 from shardkv_cli.files import backup_folder
 
-from tests.properties.test_backup import DATABASES, admin, cluster, everything, lone_cluster
 from tests.support.any_cluster import ask
+from tests.support.backup_clusters import DATABASES, admin, cluster, everything, lone_cluster
 from tests.support.processes import Node, wait_for
 
 __all__ = ["cluster"]  # a fixture

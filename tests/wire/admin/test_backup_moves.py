@@ -9,8 +9,8 @@ from shardkv_cli.commands import backup
 
 import shardkv
 from shardkv.keyspace.slots import key_slot
-from tests.properties.test_backup import admin
-from tests.wire.migration.test_changes import ask, begin, finish, sides
+from tests.support.backup_clusters import admin
+from tests.support.slot_changes import ask, begin, finish, sides
 
 pytestmark = pytest.mark.wire
 

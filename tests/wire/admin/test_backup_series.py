@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 from shardkv_cli.files.backup_folder import locked
 
-from tests.properties.test_backup import admin, lone_cluster
 from tests.support.any_cluster import ask, place
+from tests.support.backup_clusters import admin, lone_cluster
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
 

@@ -17,7 +17,7 @@ from shardkv_cli.keeping import execution
 from tests.support.forks import run_admin
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
-from tests.wire.admin.test_remedies import ask
+from tests.wire.admin.curing import ask
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 

@@ -2,35 +2,18 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable
-from typing import Any
 
 import pytest
-from click.testing import CliRunner, Result
-from shardkv_cli.admin import main
 
 from tests.support.oracle import Redis, Valkey
 from tests.support.processes import Node, Server, wait_for
 from tests.support.wire import Client
+from tests.wire.admin.key_reports import admin, told
 
 pytestmark = pytest.mark.wire
 
 Cluster = Callable[..., list[Node]]
-
-
-def admin(*words: str | int, code: int = 0) -> Result:
-    """Runs shardkv-admin to its end, in this process."""
-    done = CliRunner().invoke(main, [*map(str, words)])
-    assert done.exit_code == code, done.output
-    assert done.exception is None or isinstance(done.exception, SystemExit), done.exception
-    return done
-
-
-def told(*words: str | int, code: int = 0) -> dict[str, Any]:
-    """The same with --json."""
-    document: dict[str, Any] = json.loads(admin(*words, "--json", code=code).stdout)
-    return document
 
 
 def fill(client: Client) -> None:

@@ -6,7 +6,6 @@ import contextlib
 import json
 import signal
 import subprocess
-import sys
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
@@ -15,41 +14,18 @@ from random import Random
 
 import pytest
 
-from tests.support.forks import run_admin
 from tests.support.mixed_writes import mixed_writes
 from tests.support.oracle import RedisOfWheel
 from tests.support.processes import Node, OptionValue, Server, wait_for
 from tests.support.wire import Client
+from tests.wire.admin.following import SETTINGS, admin, begin, bring, has_followed, lone, place, read_until
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
-SETTINGS: dict[str, OptionValue] = {
-    "save": "",
-    "appendonly": "no",
-    "enable_debug_command": "yes",
-    "databases": 4,
-    "repl_diskless_sync_delay": 0,
-}
 CLUSTER: dict[str, OptionValue] = SETTINGS | {"cluster_enabled": "yes", "cluster_node_timeout": 2000, "databases": 1}
 HOLD = 120
 #: The digest and expiry of each key in each database.
 Contents = dict[tuple[int, bytes], tuple[object, int]]
-
-
-def place(server: Server) -> str:
-    return f"127.0.0.1:{server.port}"
-
-
-def admin(*words: str | Path, **more: str) -> subprocess.CompletedProcess[str]:
-    """Runs shardkv-admin to its end."""
-    return run_admin(*words, timeout=240, **more)
-
-
-def bring(old: Server, new: Server, position: Path, *options: str, **more: str) -> subprocess.CompletedProcess[str]:
-    """A live import, with a position of the test's own."""
-    return admin(
-        "import", f"redis://{place(old)}", "--to", place(new), "--yes", "--position", position, *options, **more
-    )
 
 
 def contents(servers: Sequence[Server]) -> Contents:
@@ -88,10 +64,6 @@ def fill(client: Client) -> None:
     client.pipeline([("SET", f"before:{number}", number) for number in range(2000)])
     client.must("SET", "late", 1, "EX", 10_000)
     client.must("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 'here' end)")
-
-
-def lone(kind: type[Server]) -> Server:
-    return kind(**SETTINGS)
 
 
 @contextlib.contextmanager
@@ -168,12 +140,6 @@ def test_an_import_that_is_killed_at_any_moment_resumes(tmp_path: Path, seed: in
         assert not (tmp_path / "position").exists()
 
 
-def read_until(running: subprocess.Popen[str], text: str) -> str:
-    """The first line of an import's messages that has a text."""
-    assert running.stderr is not None
-    return next(line for line in running.stderr if text in line)
-
-
 def test_a_running_import_cuts_over_on_a_signal_and_outlives_a_refusal(tmp_path: Path, seed: int) -> None:
     with (
         lone(Node) as old,
@@ -226,21 +192,10 @@ def test_a_new_full_sync_does_not_overwrite_a_target_that_may_be_in_use(tmp_path
         assert keys_of([new]) == 2001
 
 
-def begin(old: Server, new: Server, position: Path) -> subprocess.Popen[str]:
-    """An import that runs until it is stopped."""
-    words = ["import", f"redis://{place(old)}", "--to", place(new), "--yes", "--position", str(position)]
-    command = [sys.executable, "-m", "shardkv_cli.admin", *words]
-    return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-
-
 def stop(running: subprocess.Popen[str]) -> int:
     running.send_signal(signal.SIGINT)
     print(*running.communicate(timeout=60))
     return running.returncode
-
-
-def has_followed(position: Path) -> bool:
-    return position.exists() and bool(json.loads(position.read_bytes())["followed"])
 
 
 def keys_of(servers: Sequence[Server]) -> int:

@@ -14,7 +14,7 @@ from tests.support.oracle import Redis, Redis88, Valkey
 from tests.support.plain_reads import assert_equal, data_of
 from tests.support.processes import Node, Server, wait_for
 from tests.support.writers import Writer
-from tests.wire.admin.test_live_import import admin, begin, bring, has_followed, lone
+from tests.wire.admin.following import admin, begin, bring, has_followed, lone
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 

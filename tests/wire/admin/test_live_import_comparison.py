@@ -2,71 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from functools import partial
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 import trio
-from click.testing import Result
 from shardkv_cli.live import target
 from shardkv_cli.live.pausing import Pause
 
 from tests.support.any_cluster import ask
 from tests.support.oracle import Redis88
 from tests.support.plain_reads import assert_equal, data_of
-from tests.support.processes import Node, Server
-from tests.wire.admin.test_live_import_refusals import bring
+from tests.support.processes import Server
+from tests.wire.admin.imports import FAR, UNDOES, Import, fails, overflow, send, succeeds
+from tests.wire.admin.imports import new as new
+from tests.wire.admin.imports import old as old
+from tests.wire.admin.imports import run as run
+from tests.wire.admin.refused_imports import bring
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
-
-Import = Callable[..., Result]
-BACKLOG = 1 << 14
-UNDOES = "the import would undo what somebody else has written or deleted on the target"
-FAR = 4_000_000_000_000
-
-
-@pytest.fixture
-def old() -> Iterator[Server]:
-    with Node(save="", repl_diskless_sync_delay=0, repl_backlog_size=BACKLOG) as server:
-        yield server
-
-
-@pytest.fixture
-def new() -> Iterator[Server]:
-    with Node(save="") as server:
-        yield server
-
-
-@pytest.fixture
-def run(old: Server, new: Server, tmp_path: Path) -> Import:
-    return partial(bring, old, new, tmp_path, "--yes")
-
-
-def send(server: Server, script: str) -> None:
-    with server.client() as client:
-        for line in script.split(";"):
-            client.must(*line.split())
-
-
-def succeeds(result: Result) -> str:
-    assert result.exit_code == 0, result.output
-    return " ".join(result.output.split())
-
-
-def fails(result: Result) -> str:
-    assert result.exit_code == 1, result.output
-    return result.output
-
-
-def files_in(folder: Path) -> dict[str, bytes]:
-    """The position files and records."""
-    return {path.name: path.read_bytes() for path in folder.rglob("*") if path.is_file() and path.suffix != ".lock"}
-
-
-def overflow(server: Server) -> None:
-    for _ in range(40):
-        ask(server, "SET", "page", "x" * BACKLOG)
 
 
 def before_the_pause(monkeypatch: pytest.MonkeyPatch, action: Callable[[], object]) -> None:

@@ -16,24 +16,15 @@ from shardkv_cli.live.reading import Value, text_value, values_in
 from shardkv_cli.survey.view import parse_info
 from shardkv_cli.waiting import until
 
-from tests.properties.test_backup import library
 from tests.support.any_cluster import any_cluster, ask, place
+from tests.support.backup_clusters import library
 from tests.support.forks import run_admin
 from tests.support.oracle import Redis88
 from tests.support.plain_reads import assert_equal, data_of
 from tests.support.processes import Node, Server, wait_for
-from tests.wire.admin.test_live_import_comparison import (
-    FAR,
-    UNDOES,
-    Import,
-    fails,
-    new,
-    old,
-    run,
-    send,
-    succeeds,
-)
-from tests.wire.admin.test_live_import_refusals import bring
+from tests.wire.admin.import_libraries import libraries
+from tests.wire.admin.imports import FAR, UNDOES, Import, fails, new, old, run, send, succeeds
+from tests.wire.admin.refused_imports import bring
 
 __all__ = ["new", "old", "run"]  # fixtures
 
@@ -57,10 +48,6 @@ async def forwarded(following: Following, source: Server, script: str) -> None:
     send(source, script)
     offset = int(parse_info(ask(source, "INFO").decode())["master_repl_offset"])
     await until("the target has the change", partial(following._gauges[0].carrier.has, offset))
-
-
-def libraries(server: Server) -> set[bytes]:
-    return {entry[1] for entry in ask(server, "FUNCTION", "LIST")}
 
 
 def edit_position(folder: Path, **changes: object) -> None:

@@ -10,15 +10,16 @@ from pathlib import Path
 
 import pytest
 import trio
-from click.testing import CliRunner, Result
+from click.testing import CliRunner
 from shardkv_cli.admin import main
 from shardkv_cli.live.shard_importer import ShardImporter
 
-from tests.properties.test_backup import lone_cluster
+from tests.support.backup_clusters import lone_cluster
 from tests.support.certificates import Authority
 from tests.support.oracle import Redis, RedisOfWheel, Valkey
 from tests.support.ports import free_port
 from tests.support.processes import Node, Server
+from tests.wire.admin.refused_imports import bring
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
@@ -48,11 +49,6 @@ def _fresh(old: Server, new: Server) -> None:
             client("CLIENT", "UNPAUSE")
             client.must("FLUSHALL")
             client.must("FUNCTION", "FLUSH")
-
-
-def bring(old: Server, new: Server, folder: Path, *options: str, **more: str) -> Result:
-    words = ["import", f"redis://127.0.0.1:{old.port}", "--to", f"127.0.0.1:{new.port}", "--position"]
-    return CliRunner().invoke(main, [*words, str(folder / "position"), *options], env=more)
 
 
 def put(server: Server, *names: str) -> None:

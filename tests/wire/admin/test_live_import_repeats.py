@@ -18,27 +18,15 @@ from shardkv_cli.live.position import locked, usual_path
 from shardkv_cli.survey.view import parse_info
 from shardkv_cli.waiting import until
 
-from tests.properties.test_backup import admin, library, lone_cluster
 from tests.support.any_cluster import any_cluster, ask, place
+from tests.support.backup_clusters import admin, library, lone_cluster
 from tests.support.certificates import Authority
 from tests.support.plain_reads import assert_equal, data_of
 from tests.support.ports import free_port
 from tests.support.processes import Node, Server, wait_for
-from tests.wire.admin.test_live_import_comparison import (
-    FAR,
-    UNDOES,
-    Import,
-    fails,
-    files_in,
-    new,
-    old,
-    overflow,
-    run,
-    send,
-    succeeds,
-)
-from tests.wire.admin.test_live_import_guards import libraries
-from tests.wire.admin.test_live_import_refusals import bring
+from tests.wire.admin.import_libraries import libraries
+from tests.wire.admin.imports import FAR, UNDOES, Import, fails, files_in, new, old, overflow, run, send, succeeds
+from tests.wire.admin.refused_imports import bring
 
 __all__ = ["new", "old", "run"]  # fixtures
 

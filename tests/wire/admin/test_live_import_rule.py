@@ -16,9 +16,9 @@ import pytest
 
 from tests.support.any_cluster import ask
 from tests.support.processes import Node, Server, wait_for
-from tests.wire.admin.test_live_import import begin
-from tests.wire.admin.test_live_import_comparison import BACKLOG, FAR, files_in
-from tests.wire.admin.test_live_import_refusals import bring
+from tests.wire.admin.following import begin
+from tests.wire.admin.imports import BACKLOG, FAR, files_in
+from tests.wire.admin.refused_imports import bring
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 

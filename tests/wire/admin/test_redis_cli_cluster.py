@@ -16,11 +16,12 @@ import pytest
 from redis.cluster import RedisCluster
 
 from shardkv.keyspace.slots import key_slot
+from tests.support.formed_clusters import Start, addresses, id_of, line_about, redis_cli, state_of
 from tests.support.oracle import Redis
 from tests.support.processes import Node, Server, wait_for
 from tests.support.wire import Client
-from tests.wire.cluster.test_cluster import Start, addresses, id_of, line_about, redis_cli, state_of
-from tests.wire.migration.test_slot_moves import OPTIONS, all_there, fill, is_linked, make, slots_of
+from tests.wire.admin.agreement import agree
+from tests.wire.migration.filled_slots import OPTIONS, all_there, fill, is_linked, make, slots_of
 
 pytestmark = pytest.mark.wire
 
@@ -42,12 +43,6 @@ def with_files() -> Iterator[Callable[..., list[Node]]]:
             return nodes
 
         yield start
-
-
-def agree(place: str) -> bool:
-    """Whether check finds nothing to complain of."""
-    done = subprocess.run(["redis-cli", "--cluster", "check", place], capture_output=True, text=True, check=False)
-    return done.returncode == 0 and "[OK] All 16384 slots covered." in done.stdout
 
 
 def _knows(witness: Node, subject: Node) -> bool:

@@ -8,9 +8,9 @@ import subprocess
 import pytest
 
 from tests.support.forks import run_admin
+from tests.support.formed_clusters import Start, addresses
 from tests.support.processes import Node, wait_for
 from tests.support.replication import link_is_up, replication
-from tests.wire.cluster.test_cluster import Start, addresses
 
 pytestmark = pytest.mark.wire
 

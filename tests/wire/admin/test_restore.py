@@ -10,8 +10,8 @@ import pytest
 from shardkv_cli.cluster.key_count import KeyCount
 
 from shardkv.keyspace.slots import key_slot
-from tests.properties.test_backup import admin, library, lone_cluster
 from tests.support.any_cluster import any_cluster, ask, place
+from tests.support.backup_clusters import admin, library, lone_cluster
 from tests.support.oracle import Redis88
 from tests.support.plain_reads import assert_equal, data_of
 from tests.support.processes import Node, wait_for

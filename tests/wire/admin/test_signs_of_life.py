@@ -17,8 +17,8 @@ from shardkv_cli.survey.asking import _sign_of_life, survey
 from shardkv_cli.survey.reports import SignOfLife
 
 from shardkv.cluster.phases import ReasonCode
-from tests.properties.test_backup import admin, lone_cluster
 from tests.support.any_cluster import ask, place
+from tests.support.backup_clusters import admin, lone_cluster
 from tests.support.certificates import Authority
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for

@@ -13,7 +13,7 @@ from tests.support.oracle import Redis, Valkey
 from tests.support.ports import free_port
 from tests.support.processes import Node, Server, wait_for
 from tests.support.terminal import OnTerminal
-from tests.wire.admin.test_keys import admin, told
+from tests.wire.admin.key_reports import admin, told
 
 pytestmark = pytest.mark.wire
 

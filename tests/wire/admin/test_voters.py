@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import json
-
 import pytest
 
 from tests.support.forks import run_admin
 from tests.support.ports import free_run_of_ports
 from tests.support.processes import Node, start_nodes, wait_for
+from tests.support.voters import admin, place, voters_at
 from tests.support.wire import Client
 
 pytestmark = pytest.mark.wire
@@ -20,20 +19,6 @@ def nodes():
     yield started
     for node in started:
         node.stop()
-
-
-def place(node):
-    return f"127.0.0.1:{node.port}"
-
-
-def admin(*words):
-    done = run_admin(*words, "--json")
-    assert done.returncode == 0, done.stdout + done.stderr
-    return json.loads(done.stdout)
-
-
-def voters_at(node):
-    return {voter["address"] for voter in admin("voters", place(node))["voters"]}
 
 
 @pytest.mark.extended

@@ -3,61 +3,17 @@
 from __future__ import annotations
 
 import re
-import subprocess
-from collections.abc import Callable
 
 import pytest
 from redis import Redis
 from redis.cluster import RedisCluster
 
-from tests.support.forks import run_admin
+from tests.support.formed_clusters import Start, addresses, admin, id_of, line_about, redis_cli, state_of, text
 from tests.support.processes import Node, wait_for
 
 pytestmark = pytest.mark.wire
 
 NODE_TIMEOUT_MS = 2000
-
-Start = Callable[..., list[Node]]
-
-
-def redis_cli(*words: object, expect: int = 0) -> str:
-    """Runs the real redis-cli and returns its output."""
-    done = subprocess.run(["redis-cli", *map(str, words)], capture_output=True, text=True, timeout=60, check=False)
-    assert done.returncode == expect, done.stdout + done.stderr
-    return done.stdout + done.stderr
-
-
-def admin(*words: object, expect: int = 0) -> str:
-    """Runs shardkv-admin and returns its output."""
-    done = run_admin(*words, timeout=60)
-    assert done.returncode == expect, done.stdout + done.stderr
-    return done.stdout + done.stderr
-
-
-def addresses(nodes: list[Node]) -> list[str]:
-    """HOST:PORT of each."""
-    return [f"{node.host}:{node.port}" for node in nodes]
-
-
-def text(reply: object) -> str:
-    """A bulk reply as text."""
-    assert isinstance(reply, bytes)
-    return reply.decode()
-
-
-def state_of(node: Node) -> str:
-    """This node's cluster_state."""
-    with node.client() as client:
-        match = re.search(r"cluster_state:(\w+)", text(client("CLUSTER", "INFO")))
-    assert match is not None
-    return match[1]
-
-
-def line_about(witness: Node, subject: str) -> str:
-    """One node's CLUSTER NODES line for another, by id."""
-    with witness.client() as client:
-        lines = text(client("CLUSTER", "NODES")).split("\n")
-    return next(line for line in lines if line.startswith(subject))
 
 
 def roles_seen_by(witness: Node) -> list[list[str]]:
@@ -65,12 +21,6 @@ def roles_seen_by(witness: Node) -> list[list[str]]:
     with witness.client() as client:
         words = [line.split(" ") for line in text(client("CLUSTER", "NODES")).splitlines()]
     return sorted([*line[:4], line[6], *line[8:]] for line in words)
-
-
-def id_of(node: Node) -> str:
-    """CLUSTER MYID."""
-    with node.client() as client:
-        return text(client("CLUSTER", "MYID"))
 
 
 @pytest.mark.parametrize(("count", "replicas"), [(3, 0), (6, 1)])

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from tests.support.formed_clusters import Start, id_of
 from tests.support.processes import Node, wait_for
-from tests.wire.cluster.test_cluster import Start, id_of
-from tests.wire.migration.test_slot_moves import OPTIONS, make
+from tests.wire.migration.filled_slots import OPTIONS, make
 
 pytestmark = pytest.mark.wire
 

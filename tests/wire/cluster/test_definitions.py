@@ -12,7 +12,7 @@ from shardkv_testing.server import Server
 from shardkv.cluster.shared.definitions import Definitions
 from tests.support.processes import wait_for
 from tests.types.search.shop import at
-from tests.unit.test_definitions import CHANGED, CREATED, library
+from tests.unit.sample_definitions import CHANGED, CREATED, library
 
 pytestmark = pytest.mark.wire
 

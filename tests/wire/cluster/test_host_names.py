@@ -13,12 +13,11 @@ from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
 from tests.support.replication import link_is_up
 from tests.support.wire import Client
+from tests.wire.cluster.name_script import SCRIPT
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
 HERE = ["127.0.0.1"]
-SCRIPT = """local function now() local t = redis.call('TIME') return t[1] + t[2] / 1e6 end
-local stop = now() + 7 while now() < stop do end return redis.call('INCR', KEYS[1])"""
 
 
 @pytest.fixture

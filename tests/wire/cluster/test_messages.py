@@ -9,7 +9,7 @@ import pytest
 from tests.released.released import V0_9
 from tests.support.any_cluster import OPTIONS, any_cluster, ask
 from tests.support.processes import Node, wait_for
-from tests.wire.cluster.test_host_names import SCRIPT
+from tests.wire.cluster.name_script import SCRIPT
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 

@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 from shardkv_testing import ServerFault
 
+from tests.support.formed_clusters import Start, id_of, line_about, state_of
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
 from tests.support.wire_replies import Refusal
-from tests.wire.cluster.test_cluster import Start, id_of, line_about, state_of
 
 pytestmark = pytest.mark.wire
 

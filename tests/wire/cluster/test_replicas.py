@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
+from tests.support.formed_clusters import Start, addresses, admin, id_of, state_of
 from tests.support.processes import Node, wait_for
 from tests.support.replication import digests_agree, link_is_up, replication
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
-from tests.wire.cluster.test_cluster import Start, addresses, admin, id_of, state_of
 
 pytestmark = pytest.mark.wire
 

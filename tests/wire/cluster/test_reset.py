@@ -10,15 +10,15 @@ from itertools import count
 
 import pytest
 
-from tests.faults.test_refusals import FailingNode
+from tests.faults.refusing import FailingNode
 from tests.support.any_cluster import ask, place
 from tests.support.forks import run_admin
 from tests.support.processes import Node, wait_for
+from tests.support.voters import admin, voters_at
 from tests.support.wire import request
 from tests.support.wire_replies import Refusal
-from tests.wire.admin.test_keeping import Told
-from tests.wire.admin.test_remedies import assert_healthy, run
-from tests.wire.admin.test_voters import admin, voters_at
+from tests.wire.admin.curing import assert_healthy, run
+from tests.wire.admin.keeper_output import Told
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from tests.support.formed_clusters import Start, state_of
 from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
-from tests.wire.cluster.test_cluster import Start, state_of
 
 pytestmark = pytest.mark.wire
 

@@ -13,7 +13,7 @@ from tests.support.oracle import Redis88, Valkey
 from tests.support.plain_reads import assert_equal, data_of
 from tests.support.processes import Node, wait_for
 from tests.support.replication import link_to, replication
-from tests.wire.admin.test_live_import import bring, lone
+from tests.wire.admin.following import bring, lone
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 

@@ -19,7 +19,7 @@ from shardkv.persist.aof.records import encode
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.primitives import plain_string
 from shardkv.persist.rdb.reader import RdbReader
-from tests.properties.test_backup import admin, lone_cluster
+from tests.support.backup_clusters import admin, lone_cluster
 from tests.support.engine_client import EngineClient
 from tests.support.fake_primary import FakePrimary, greet, until_closed
 from tests.support.processes import Node, wait_for

@@ -7,7 +7,7 @@ import pytest
 import shardkv
 from tests.support.forks import run_admin
 from tests.support.processes import wait_for
-from tests.wire.migration.test_changes import ask
+from tests.support.slot_changes import ask
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 

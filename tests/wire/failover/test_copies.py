@@ -13,8 +13,8 @@ from shardkv.keyspace.slots import key_slot
 from tests.support.forks import run_admin
 from tests.support.manual import ROOT
 from tests.support.processes import Node, wait_for
-from tests.wire.admin.test_remedies import ask, assert_healthy, printed, refusal, run
-from tests.wire.admin.test_voters import admin, place
+from tests.support.voters import admin, place
+from tests.wire.admin.curing import ask, assert_healthy, printed, refusal, run
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 

@@ -16,11 +16,11 @@ from shardkv.keyspace.slots import key_slot
 from tests.support.forks import run_admin
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
+from tests.support.voters import place
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
-from tests.wire.admin.test_remedies import ask
-from tests.wire.admin.test_voters import place
-from tests.wire.failover.test_shutdown_failover import role, shard
+from tests.wire.admin.curing import ask
+from tests.wire.failover.one_shard import role, shard
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 

@@ -8,9 +8,8 @@ import pytest
 
 import shardkv
 from tests.support.processes import wait_for
+from tests.support.slot_changes import ask, says
 from tests.support.wire import Client
-from tests.wire.migration.test_changes import ask
-from tests.wire.migration.test_failovers import says
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 

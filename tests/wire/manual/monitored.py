@@ -17,8 +17,8 @@ from tests.support.launched import EXPORTS, Launched, LaunchedHost
 from tests.support.manual import blocks
 from tests.support.ports import free_port
 from tests.support.processes import wait_for
-from tests.wire.metrics.test_alerts import RULES, prometheus_program
-from tests.wire.metrics.test_metrics import ask
+from tests.wire.metrics.prometheus import RULES, prometheus_program
+from tests.wire.metrics.scraping import ask
 
 PATIENCE: Final = 300
 #: The nodes' own ports, their endpoint ports and their metrics ports, in the order in which ``Launched`` numbers them.

@@ -15,12 +15,11 @@ from pathlib import Path
 import pytest
 
 from tests.support.launched import EXPORTS
-from tests.support.manual import BLOCK, ROOT
+from tests.support.manual import BLOCK, ROOT, anchors
 from tests.support.processes import wait_for
 from tests.support.production import Production
 from tests.wire.manual.monitored import PATIENCE, Monitored, monitored
-from tests.wire.manual.test_manual import anchors
-from tests.wire.metrics.test_alerts import RULES
+from tests.wire.metrics.prometheus import RULES
 
 pytestmark = pytest.mark.wire
 

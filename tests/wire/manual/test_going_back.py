@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.properties.test_backup import library
 from tests.support.any_cluster import any_cluster, ask, place
+from tests.support.backup_clusters import library
 from tests.support.manual import blocks
 from tests.support.oracle import Redis88
 from tests.support.processes import Server, wait_for

@@ -25,7 +25,7 @@ from tests.support.manual import ROOT, blocks
 from tests.support.ports import free_port
 from tests.support.processes import wait_for
 from tests.support.production import PAGE
-from tests.wire.admin.test_voters import place
+from tests.support.voters import place
 
 pytestmark = pytest.mark.wire
 

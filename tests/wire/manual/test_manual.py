@@ -15,7 +15,7 @@ from shardkv_cli.launcher.processes import read_record
 
 from shardkv.config.conffile import read
 from shardkv.engine.modules.tables import load_config
-from tests.support.manual import BLOCK, ROOT, blocks
+from tests.support.manual import ROOT, anchors, blocks
 from tests.support.ports import free_run_of_ports
 
 pytestmark = pytest.mark.wire
@@ -89,12 +89,6 @@ def test_the_files_that_pages_show_can_be_read() -> None:
             assert is_drop_in or unit["Service"]["ExecStart"].split()[0].endswith("shardkv-node")
         else:
             load_config(list(read(code, "node.conf", lambda pattern: [])))
-
-
-def anchors(page: Path) -> set[str]:
-    """The fragments that GitHub makes of a page's headings."""
-    headings = re.findall(r"^#+ (.*)$", BLOCK.sub("", page.read_text()), re.MULTILINE)
-    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
 @pytest.mark.parametrize("page", [*PAGES, "tests/bench/README.md", "tests/types/search/README.md"])

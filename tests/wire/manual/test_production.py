@@ -21,7 +21,7 @@ from tests.support.processes import wait_for
 from tests.support.production import APP, Production
 from tests.support.replication import link_is_up
 from tests.support.writers import Writer
-from tests.wire.admin.test_live_import import read_until
+from tests.wire.admin.following import read_until
 from tests.wire.manual.operators_shell import operators_shell
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]

@@ -4,23 +4,18 @@ from __future__ import annotations
 
 import json
 import re
-import shutil
 import subprocess
-import sys
-from pathlib import Path
 
 import pytest
 from shardkv_node.metrics.names import GAUGES
 
-from tests.support import debian_packages
 from tests.support.forks import run_admin
 from tests.support.ports import free_port
 from tests.support.processes import wait_for
-from tests.wire.metrics.test_metrics import ask, families, samples, value
+from tests.wire.metrics.prometheus import RULES, prometheus_program
+from tests.wire.metrics.scraping import ask, families, samples, value
 
 pytestmark = pytest.mark.wire
-
-RULES = Path(__file__).parents[3] / "examples/prometheus/alerts.yml"
 
 
 @pytest.mark.extended
@@ -131,18 +126,6 @@ CASES = [
     (THREE, {"redis_tls_server_cert_expires_in_seconds": 86400}, "CertificateExpiring"),
     (THREE, {"redis_tls_ca_cert_expires_in_seconds": 30 * 86400}, ""),
 ]
-
-
-def prometheus_program(name, tmp_path):
-    """The system's, or else that of Debian's package, unpacked into the virtual environment."""
-    program = Path(shutil.which(name) or Path(sys.prefix, "prometheus/usr/bin", name))
-    if not program.exists():
-        if not debian_packages.has_apt():
-            pytest.skip(f"{name} is not on the PATH, and this system has no apt to download it")
-        for package in debian_packages.Apt(tmp_path, beside=True).download("prometheus"):
-            if package.name.startswith(("prometheus_", "promtool_")):
-                debian_packages.run("dpkg-deb", "-x", str(package), str(program.parents[2]))
-    return program
 
 
 def failing_in_turn(minutes, expectation):

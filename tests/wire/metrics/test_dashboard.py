@@ -6,11 +6,9 @@ import json
 import re
 import socket
 import threading
-from base64 import b64encode
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from types import SimpleNamespace
-from typing import Any
 
 import pytest
 import trio
@@ -25,7 +23,7 @@ from tests.support.engine_client import EngineClient
 from tests.support.painted_cluster import paint, thirty_shards
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
-from tests.wire.metrics.test_metrics import ask
+from tests.wire.metrics.scraping import ask, basic, document
 
 pytestmark = pytest.mark.wire
 
@@ -33,19 +31,6 @@ Start = Callable[..., Node]
 Cluster = Callable[..., list[Node]]
 
 MARKUP = "<img src=x onerror=\"document.title='taken over'\"><script>document.title='taken over'</script>"
-
-
-def document(port: int, path: str, **headers: str) -> Any:
-    """One of the documents that the page asks for."""
-    answer, body = ask(port, path, headers=headers)
-    assert answer.status == 200, body
-    assert answer.headers["Content-Type"] == "application/json"
-    return json.loads(body)
-
-
-def basic(text: str) -> dict[str, str]:
-    """The header of a user and password."""
-    return {"Authorization": f"Basic {b64encode(text.encode()).decode()}"}
 
 
 # ---- HTTP responses

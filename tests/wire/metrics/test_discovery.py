@@ -14,9 +14,8 @@ from tests.support.manual import blocks
 from tests.support.ports import free_port, free_ports
 from tests.support.processes import Node, wait_for
 from tests.support.production import Production
-from tests.wire.metrics.test_alerts import RULES, prometheus_program
-from tests.wire.metrics.test_dashboard import basic, document
-from tests.wire.metrics.test_metrics import ask
+from tests.wire.metrics.prometheus import RULES, prometheus_program
+from tests.wire.metrics.scraping import ask, basic, document
 
 pytestmark = pytest.mark.wire
 

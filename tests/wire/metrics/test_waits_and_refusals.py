@@ -10,8 +10,7 @@ import shardkv
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
-from tests.wire.metrics.test_dashboard import document
-from tests.wire.metrics.test_metrics import families, value
+from tests.wire.metrics.scraping import document, families, value
 
 pytestmark = pytest.mark.wire
 

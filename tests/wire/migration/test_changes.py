@@ -2,49 +2,16 @@
 
 from __future__ import annotations
 
-import re
-
 import pytest
 
 import shardkv
 from shardkv.errors import ReplyError
 from shardkv.keyspace.slots import key_slot
 from tests.support.processes import wait_for
+from tests.support.slot_changes import ask, begin, finish, hidden_keys, sides, state
 from tests.support.wire import Client
 
 pytestmark = pytest.mark.wire
-
-
-def ask(node, requests):
-    """Send requests that are separated by ``; `` and return the last reply."""
-    return [node.request(*request.split()) for request in requests.split("; ")][-1]
-
-
-def state(node):
-    job = node.request("CLUSTER", "GETSLOTMIGRATIONS")[0]
-    return job[job.index("state") + 1]
-
-
-def hidden_keys(request):
-    """How many keys a node has in slots that are arriving or have left. Only its memory statistics count them."""
-    stats = request("MEMORY", "STATS")
-    [count] = [
-        value for name, value in zip(stats[::2], stats[1::2], strict=True) if name in ("keys.count", b"keys.count")
-    ]
-    return count - sum(map(int, re.findall(r"keys=(\d+)", str(request("INFO", "keyspace")))))
-
-
-def begin(source, target, tag):
-    """Start an atomic migration and hold it after its snapshot."""
-    slot = key_slot(tag.encode())
-    ask(source, f"DEBUG SLOTMIGRATION PREVENT-PAUSE 1; CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {target.id}")
-    wait_for(lambda: state(source) == "streaming")
-    return slot
-
-
-def finish(source, result="success"):
-    ask(source, "DEBUG SLOTMIGRATION PREVENT-PAUSE 0")
-    wait_for(lambda: state(source) == result)
 
 
 @pytest.fixture(scope="module")
@@ -53,12 +20,6 @@ def cluster():
         shards=2, replicas=1, cluster_node_timeout=30_000, loadmodule="tests.modules.sample"
     ) as started:
         yield started
-
-
-def sides(cluster, tag):
-    source = cluster.primary_of(tag)
-    [target] = [node for node in cluster.nodes if node.is_primary and node is not source]
-    return source, target
 
 
 def add_rule(node, tag):

@@ -14,11 +14,11 @@ import pytest
 from redis.cluster import RedisCluster
 
 from shardkv.keyspace.slots import key_slot
+from tests.support.formed_clusters import Start, addresses, id_of, redis_cli, state_of
 from tests.support.processes import Node, wait_for
 from tests.support.wire_replies import Refusal
-from tests.wire.admin.test_redis_cli_cluster import agree
-from tests.wire.cluster.test_cluster import Start, addresses, id_of, redis_cli, state_of
-from tests.wire.migration.test_slot_moves import OPTIONS, job, make, text
+from tests.wire.admin.agreement import agree
+from tests.wire.migration.filled_slots import OPTIONS, job, make, text
 
 pytestmark = pytest.mark.wire
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
 
 import pytest
 
@@ -11,10 +10,9 @@ from shardkv.persist.rdb.payload import sealed
 from tests.support.differential import requests_of
 from tests.support.processes import Node, start_nodes, wait_for
 from tests.support.replication import digests_agree, link_is_up, replication
-from tests.support.wire import Client
-from tests.wire.disk.test_redis88_data import COMMON, REDIS_ONLY, contents
-from tests.wire.migration.test_changes import hidden_keys
-from tests.wire.migration.test_slot_moves import OPTIONS, counting, make
+from tests.support.slot_changes import hidden_keys, status
+from tests.wire.disk.redis88_content import COMMON, REDIS_ONLY, contents
+from tests.wire.migration.filled_slots import OPTIONS, counting, make
 
 pytestmark = pytest.mark.wire
 
@@ -29,12 +27,6 @@ def nodes() -> Iterator[list[Node]]:
     finally:
         for node in started:
             node.stop()
-
-
-def status(client: Client, task: bytes) -> dict[str, Any]:
-    """The fields of a task."""
-    (flat,) = client.must("CLUSTER", "MIGRATION", "STATUS", "ID", task)
-    return dict(zip(map(bytes.decode, flat[::2]), flat[1::2], strict=True))
 
 
 def test_slots_are_imported_while_clients_write(nodes: list[Node]) -> None:

@@ -6,11 +6,9 @@ from __future__ import annotations
 import pytest
 
 import shardkv
-from shardkv.errors import ReplyError
 from shardkv.keyspace.slots import key_slot
 from tests.support.processes import wait_for
-from tests.wire.migration.test_changes import ask, sides
-from tests.wire.migration.test_state import open_slot
+from tests.support.slot_changes import ask, open_slot, says, sides
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
@@ -36,13 +34,3 @@ def test_the_sources_successor_does_not_claim_a_slot_that_a_frozen_target_has_ta
     wait_for(lambda: says(successor, "ROLE", "master"))
     wait_for(lambda: says(successor, "GET b", f"MOVED {SLOT} 127.0.0.1:{target.port}"))
     target.resume()
-
-
-def says(node, request, text):
-    """A new primary disconnects the clients whose replies have waited too long for it to lead."""
-    try:
-        return text in str(ask(node, request))
-    except ReplyError as error:
-        return text in error.text
-    except ConnectionError:
-        return False

@@ -13,11 +13,10 @@ import shardkv
 from shardkv.errors import ReplyError
 from shardkv.keyspace.slots import key_slot
 from tests.support.processes import wait_for
+from tests.support.slot_changes import ask, begin, finish, hidden_keys, says, sides, state
 from tests.support.wire import Client
 from tests.support.writers import Writer
-from tests.wire.admin.test_remedies import assert_cured
-from tests.wire.migration.test_changes import ask, begin, finish, hidden_keys, sides, state
-from tests.wire.migration.test_failovers import says
+from tests.wire.admin.curing import assert_cured
 
 pytestmark = pytest.mark.wire
 

@@ -10,7 +10,7 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from random import Random
@@ -28,83 +28,25 @@ from shardkv_cli.render import Progress
 from shardkv_cli.survey.asking import survey
 
 from shardkv.keyspace.slots import key_slot
+from tests.support.formed_clusters import Start, addresses, admin, id_of, redis_cli, state_of
 from tests.support.oracle import Redis, Valkey
 from tests.support.processes import Node, Server, wait_for
+from tests.support.slot_changes import hidden_keys
 from tests.support.wire_replies import Refusal
-from tests.wire.cluster.test_cluster import Start, addresses, admin, id_of, redis_cli, state_of
-from tests.wire.migration.test_changes import hidden_keys
+from tests.wire.migration.filled_slots import (
+    OPTIONS,
+    all_there,
+    beside,
+    counting,
+    fill,
+    is_linked,
+    job,
+    make,
+    slots_of,
+    text,
+)
 
 pytestmark = pytest.mark.wire
-
-# A node timeout that a busy machine keeps.
-OPTIONS: dict[str, Any] = {"cluster_node_timeout": 10_000, "repl_diskless_sync_delay": 0, "enable_debug_command": "yes"}
-
-
-@contextmanager
-def beside(work: Callable[[threading.Event, list[Any]], None]) -> Iterator[None]:
-    """Runs ``work(done, wrong)`` in a thread during the block, and asserts that it reported no errors."""
-    done = threading.Event()
-    wrong: list[Any] = []
-    thread = threading.Thread(target=work, args=(done, wrong))
-    thread.start()
-    try:
-        yield
-    finally:
-        done.set()
-        thread.join(30)
-    assert not wrong, wrong
-
-
-@contextmanager
-def counting(node: Node, tag: str) -> Iterator[dict[int, int]]:
-    """A client increments fifty counters of one slot without pause and records the replies. No error may reach it."""
-    told: dict[int, int] = {}
-
-    def count(done: threading.Event, wrong: list[Any]) -> None:
-        with RedisCluster(host="127.0.0.1", port=node.port) as client:
-            number = 0
-            while not done.is_set():
-                try:
-                    told[number % 50] = client.incr(f"{{{tag}}}:{number % 50}")
-                except Exception as error:
-                    wrong.append(error)
-                    return
-                number += 1
-
-    with beside(count):
-        yield told
-
-
-def make(nodes: list[Node], *words: object) -> list[str]:
-    """A cluster of the nodes; their addresses."""
-    admin("create-cluster", *addresses(nodes), "--yes", *words)
-    wait_for(lambda: all(state_of(node) == "ok" for node in nodes), 20)
-    return addresses(nodes)
-
-
-def fill(node: Server, count: int) -> None:
-    """Keys in all slots, each with its name as its value."""
-    with RedisCluster(host=node.host, port=node.port) as client:
-        client.mset_nonatomic({f"key:{number}": f"key:{number}" for number in range(count)})
-
-
-def is_linked(node: Node) -> bool:
-    """Whether a replica has all that its primary has."""
-    return "master_link_status:up" in redis_cli("-p", node.port, "INFO", "replication")
-
-
-def all_there(node: Server, count: int) -> bool:
-    """Whether each of those keys has its value."""
-    names = [f"key:{number}" for number in range(count)]
-    with RedisCluster(host=node.host, port=node.port) as client:
-        return bool(client.mget_nonatomic(names) == [name.encode() for name in names])
-
-
-def slots_of(node: Node, owner: str) -> int:
-    """How many slots a node gives another one (by id)."""
-    with node.client() as client:
-        reply: Any = client("CLUSTER", "SLOTS")
-    return sum(end - start + 1 for start, end, primary, *_ in reply if primary[2].decode() == owner)
 
 
 def test_redis_cli_moves_slots_and_nodes_while_clients_write(cluster_nodes: Start) -> None:
@@ -262,23 +204,6 @@ def test_a_migration_that_is_cancelled_as_the_target_answers_stays_cancelled(clu
             assert source.reply() == "OK"
         states = [found[found.index(b"state") + 1] for found in source.must("CLUSTER", "GETSLOTMIGRATIONS")]
         assert states == [b"cancelled"] * 12
-
-
-def job(client: Any) -> dict[str, str]:
-    """A node's latest migration."""
-    first = client("CLUSTER", "GETSLOTMIGRATIONS")[0]
-    return {text(name): text(value) if isinstance(value, bytes) else str(value) for name, value in pairs(first)}
-
-
-def pairs(flat: list[Any]) -> Iterator[tuple[Any, Any]]:
-    """A RESP2 map."""
-    return zip(flat[::2], flat[1::2], strict=True)
-
-
-def text(reply: object) -> str:
-    """A bulk string as text."""
-    assert isinstance(reply, bytes)
-    return reply.decode()
 
 
 def test_shardkv_admin_grows_shrinks_saves_and_restores_a_cluster(cluster_nodes: Start, tmp_path: Path) -> None:

@@ -7,9 +7,9 @@ import pytest
 import shardkv
 from shardkv.keyspace.slots import key_slot
 from tests.support.processes import wait_for
+from tests.support.slot_changes import ask, begin, finish, open_slot, sides, state
 from tests.support.wire import Client
 from tests.support.wire_replies import NULL_ARRAY
-from tests.wire.migration.test_changes import ask, begin, finish, sides, state
 
 pytestmark = pytest.mark.wire
 
@@ -18,11 +18,6 @@ pytestmark = pytest.mark.wire
 def cluster():
     with shardkv.Cluster(shards=2, replicas=0, single_endpoint=True, cluster_node_timeout=30_000) as started:
         yield started
-
-
-def open_slot(source, target, tag):
-    ask(target, f"CLUSTER SETSLOT {key_slot(tag.encode())} IMPORTING {source.id}")
-    ask(source, f"CLUSTER SETSLOT {key_slot(tag.encode())} MIGRATING {target.id}")
 
 
 def close_slot(source, target, tag):

@@ -20,9 +20,9 @@ import shardkv
 from shardkv.keyspace.slots import key_slot
 from tests.support.forks import run_admin
 from tests.support.processes import wait_for
+from tests.support.slot_changes import ask, begin, finish, hidden_keys, sides, state
 from tests.support.wire import Client
 from tests.support.writers import Writer
-from tests.wire.migration.test_changes import ask, begin, finish, hidden_keys, sides, state
 
 pytestmark = pytest.mark.wire
 

@@ -19,7 +19,7 @@ from tests.support.ports import free_port, free_ports
 from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
-from tests.wire.failover.test_shutdown_failover import shard
+from tests.wire.failover.one_shard import shard
 
 pytestmark = pytest.mark.wire
 

@@ -13,7 +13,7 @@ from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
-from tests.wire.security.test_tls import admin
+from tests.wire.security.tls_admin import admin
 
 pytestmark = pytest.mark.wire
 

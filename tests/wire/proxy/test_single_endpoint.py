@@ -15,11 +15,10 @@ from tests.support.forks import run_admin
 from tests.support.processes import wait_for
 from tests.support.wire import Client, request
 from tests.support.wire_replies import NULL_ARRAY, Push, Refusal
+from tests.wire.proxy.spread_keys import A, B, C, text_of
 
 pytestmark = pytest.mark.wire
 
-#: Keys of the first, second and third shard.
-B, C, A = "b", "c", "a"
 PASSWORD = "secret"
 #: The INFO field that counts the clients blocked on a node's keys through transactions.
 WAITERS = "cross_shard_waiters"
@@ -50,11 +49,6 @@ def connect(cluster: Cluster) -> Iterator[Connect]:
 
 def fact(cluster: Cluster, number: int, name: str) -> int:
     return int(cluster.nodes[number].request("INFO").partition(f"{name}:")[2].split()[0])
-
-
-def text_of(reply: object) -> str:
-    assert isinstance(reply, Refusal), reply
-    return reply.text
 
 
 def test_a_transaction_may_select_databases_and_use_its_connection(connect: Connect) -> None:

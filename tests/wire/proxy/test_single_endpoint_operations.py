@@ -16,7 +16,7 @@ from tests.support.processes import Node, free_port, wait_for
 from tests.support.replication import link_is_up
 from tests.support.wire import Client
 from tests.support.wire_replies import NULL_ARRAY
-from tests.wire.proxy.test_single_endpoint import A, B, C, text_of
+from tests.wire.proxy.spread_keys import A, B, C, text_of
 
 pytestmark = pytest.mark.wire
 

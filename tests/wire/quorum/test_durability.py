@@ -20,7 +20,7 @@ from tests.support.namespaces import Network, why_not
 from tests.support.processes import Node, Server, wait_for
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
-from tests.wire.clients.test_io_threads import threaded_clients
+from tests.wire.clients.threaded import threaded_clients
 
 pytestmark = pytest.mark.wire
 

@@ -16,7 +16,7 @@ from tests.support.processes import Node, wait_for
 from tests.support.production import Production
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
-from tests.wire.quorum.test_who_answers import answer, first, info
+from tests.wire.quorum.answers import answer, first, info
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 needs_hints = pytest.mark.skipif(not is_compiled("shardkv_node.clients.hint_thread"), reason="needs the compiled build")

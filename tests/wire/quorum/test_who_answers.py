@@ -13,7 +13,7 @@ from shardkv.resp.encoder import encode
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
 from tests.support.production import APP, Production
-from tests.support.wire_replies import Refusal
+from tests.wire.quorum.answers import answer, first, info
 
 pytestmark = pytest.mark.wire
 
@@ -37,29 +37,6 @@ def cluster(started):
             host.start()
     started.wait_until_healthy()
     return started
-
-
-def info(host, *sections):
-    lines = host.ask("INFO", *sections).decode().splitlines()
-    return dict(line.split(":", 1) for line in lines if ":" in line)
-
-
-def first(connect, *words, wanted=lambda reply: not isinstance(reply, Refusal)):
-    """The first wanted reply, on a new connection for each attempt."""
-    replies = []
-
-    def ask():
-        with suppress(OSError), connect() as client:
-            replies.extend(filter(wanted, [client(*words)]))
-        return replies
-
-    wait_for(ask, 60)
-    return replies[0]
-
-
-def answer(cluster, *words):
-    """The reply of whichever node serves."""
-    return first(cluster.client, *words)
 
 
 LEASE_AND_MORE = 1.75 * NODE_TIMEOUT

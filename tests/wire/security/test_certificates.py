@@ -13,7 +13,7 @@ from shardkv_node.clients.certificates import expiry_times
 from tests.support.certificates import Authority
 from tests.support.forks import run_admin
 from tests.support.ports import free_port
-from tests.wire.metrics.test_metrics import families, value
+from tests.wire.metrics.scraping import families, value
 
 pytestmark = pytest.mark.wire
 

@@ -16,11 +16,11 @@ from shardkv_cli.access import tls_context
 from shardkv_testing import ServerFault
 
 from tests.support.certificates import Authority
-from tests.support.forks import run_admin
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
 from tests.support.wire import Client, request
 from tests.support.wire_replies import Refusal
+from tests.wire.security.tls_admin import admin
 
 pytestmark = pytest.mark.wire
 
@@ -301,12 +301,6 @@ def test_without_its_files_a_node_does_not_start(authority: Authority, left_out:
         node.start()
     assert "Failed to configure TLS. Check logs for more info." in node.log
     node.stop()
-
-
-def admin(authority: Authority, *words: str) -> str:
-    """What shardkv-admin says."""
-    done = run_admin(*words, folder=authority.folder, timeout=60)
-    return done.stdout + done.stderr
 
 
 def test_admin_does_not_verify_more_strictly_than_redis_cli(monkeypatch: pytest.MonkeyPatch) -> None:

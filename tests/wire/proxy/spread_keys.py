@@ -1,0 +1,13 @@
+"""Keys that belong to different shards."""
+
+from __future__ import annotations
+
+from tests.support.wire_replies import Refusal
+
+#: Keys of the first, second and third shard.
+B, C, A = "b", "c", "a"
+
+
+def text_of(reply: object) -> str:
+    assert isinstance(reply, Refusal), reply
+    return reply.text
