@@ -9,7 +9,7 @@ import pytest
 from shardkv.cluster.admin.describe import info_text, nodes_text, replicas_lines, shards_reply, slots_reply
 from shardkv.cluster.peers import Liveness
 from shardkv.cluster.settings import Endpoint, Settings
-from shardkv.cluster.topology.nodes import FAIL, PFAIL, SLAVE, Node, bitmap_of_range
+from shardkv.cluster.topology.nodes import FAIL, NOADDR, PFAIL, SLAVE, Node, bitmap_of_range
 from shardkv.cluster.topology.view import ClusterView
 from shardkv.errors import ReplyError
 
@@ -137,10 +137,13 @@ def test_a_replaced_primary_stays_in_its_shard_and_an_empty_one_has_its_own() ->
 def test_slots_list_the_former_primary_as_a_replica_just_after_a_failover(keeps_last: bool) -> None:
     """phpredis crashes at the next failover if it has read a map in which the shard has no replica."""
 
-    def second_shard(view: ClusterView) -> list[bytes]:
-        return [node[2][:1] for node in slots_reply(view, SEEN, Settings(), keeps_last=keeps_last)[1][2:]]
+    def second_shard(view: ClusterView, *, connected: bool = True) -> list[bytes]:
+        seen = {**SEEN, replaced.id: Liveness(connected=connected)}
+        return [node[2][:1] for node in slots_reply(view, seen, Settings(), keeps_last=keeps_last)[1][2:]]
 
     replaced, empty = Node("d" * 40, shard_id=B), Node("e" * 40, shard_id="e" * 40)
     view = a_view().amend(B, shard_id=B).with_nodes([replaced, empty])
     assert second_shard(view) == [b"b", b"d"]
+    assert second_shard(view, connected=False) == [b"b"]
+    assert second_shard(view.flag(replaced.id, on=NOADDR)) == [b"b"]
     assert second_shard(view.flag(replaced.id, on=FAIL)) == [b"b"]

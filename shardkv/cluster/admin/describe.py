@@ -22,7 +22,7 @@ from ..events import LinkId
 from ..membership.identity import is_away
 from ..peers import Liveness
 from ..settings import Endpoint, Settings
-from ..topology.nodes import FAIL, HANDSHAKE, PFAIL, Node, NodeId, ranges_of
+from ..topology.nodes import FAIL, HANDSHAKE, NOADDR, PFAIL, Node, NodeId, ranges_of
 from ..topology.nodesconf import node_line
 from ..topology.view import ClusterView
 from ..voters.records import VOTERS
@@ -152,7 +152,10 @@ def listed_replicas(view: ClusterView, seen: Seen, *, keeps_last: bool = False) 
     with_replica = {primary for primary, _ in listed}
     running = [node for node in nodes if not (node.slots or node.failing or _is_loading(node, seen))]
     running = [node for node in running if keeps_last or not _is_leaving(node, seen)]
-    by_primary, by_shard = {node.primary: node for node in running}, {node.shard_id: node for node in running}
+    by_primary = {node.primary: node for node in running}
+    # A forced failover may have replaced a primary that is dead, and not yet marked as failed.
+    reached = [node for node in running if node is view.me or seen.get(node.id, _UNHEARD).connected]
+    by_shard = {node.shard_id: node for node in reached if not node.flags & NOADDR}
     for owner in (node for node in nodes if node.slots and node.id not in with_replica):
         if mate := by_primary.get(owner.id) or (by_shard.get(owner.shard_id) if owner.shard_id else None):
             listed.append((owner.id, mate))
