@@ -80,10 +80,15 @@ def test_an_include_at_the_top_does_not_replace_the_configuration_file(tmp_path:
     assert edited(tmp_path, lambda text: f"include {path}\n{text}") == [("include", path), *GIVEN]
 
 
+def test_an_include_that_cannot_be_told_from_the_configuration_file_is_refused(tmp_path: Path) -> None:
+    with pytest.raises(ConfigFault, match=r"line 3: .*move your own include to the end"):
+        edited(tmp_path, lambda text: text.replace("port 7000", "include /etc/extra.conf\nport 7000"))
+
+
 def test_a_line_that_could_be_the_launchers_own_is_named_when_it_is_dropped(tmp_path: Path) -> None:
     assert edited(tmp_path, lambda text: text.replace("# The options", "bind 127.0.0.1\n# The options")) == GIVEN
     assert write_launch_conf(tmp_path, FILE, 7000, OWN, []) == ["bind"]
-    assert write_launch_conf(tmp_path, FILE, 7000, OWN, []) == []
+    assert write_launch_conf(tmp_path, FILE, 7000, OWN.replace(":7001", ":7001 127.0.0.1:7002"), []) == []
 
 
 def test_a_bad_port_is_reported_with_its_line(tmp_path: Path) -> None:

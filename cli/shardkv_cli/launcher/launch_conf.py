@@ -69,9 +69,8 @@ def parse(text: str, source: str) -> Kept:
     own_from = next((number for number, line in written if _is_comment(line, _KEPT_ABOVE)), own_from)
     given_from = next((number for number, line in written if _is_comment(line, _GIVEN)), 0)
     given_from = given_from or _end_of_own_lines([line for line in lines if line.number >= own_from > 0])
-    includes = [line for line in lines if line.number < own_from and _words(line)[0] == "include" and line.words[1:]]
-    # A launch writes an absolute path, and people add their own includes at the top.
-    include = max(includes, key=lambda line: (Path(line.words[1]).is_absolute(), line.number), default=None)
+    head = next((number for number, line in written if _is_comment(line, _HEAD)), 0)
+    include = _own_include([line for line in lines if head < line.number < own_from])
     kept = Kept()
     for line in lines:
         if line is include:
@@ -92,6 +91,18 @@ def _words(line: Line) -> tuple[str, ...]:
 def _is_comment(written: str, comment: str) -> bool:
     """Whether a line is this comment, whatever its spacing, punctuation and case."""
     return re.findall(r"\w+", written.lower()) == re.findall(r"\w+", comment.lower())
+
+
+def _own_include(lines: Sequence[Line]) -> Line | None:
+    """The line with the configuration file, whose path is absolute. Raises ConfigFault if two could be that line,
+    because the wrong file can give the nodes other ports or IDs."""
+    includes = [line for line in lines if _words(line)[0] == "include" and len(line.words) == 2]
+    includes = [line for line in includes if Path(line.words[1]).is_absolute()] or includes
+    if len(includes) > 1:
+        other = includes[1]
+        advice = "only the configuration file is included here; move your own include to the end"
+        raise ConfigFault(other.source, other.number, other.text, advice)
+    return next(iter(includes), None)
 
 
 def _may_be_own(line: Line) -> bool:

@@ -59,8 +59,9 @@ def write_launch_conf(
     write_atomically(folder / LAUNCH_CONF, to_bytes(launch_conf.render(file, port, lines, options)), PRIVATE)
     (folder / _OPTIONS_FILE).unlink(missing_ok=True)
     after = _kept(folder)
-    remaining = {line.words for line in (*after.own_lines, *after.options)}
-    return [line.words[0] for line in before if line.words not in remaining]
+    remaining = [line.words for line in (*after.own_lines, *after.options)]
+    # A line that has only grown, as the seeds do with more nodes, has lost nothing.
+    return [old.words[0] for old in before if not any(new[: len(old.words)] == old.words for new in remaining)]
 
 
 def write_node_confs(homes: Sequence[Path], lines: str, given: Collection[str], *, local: bool) -> None:
