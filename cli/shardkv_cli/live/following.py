@@ -40,6 +40,8 @@ STOP_SECONDS: Final = 30.0
 WIND_DOWN_SECONDS: Final = 5.0
 #: How long the source is paused when a signal asks a running import for the cutover.
 SIGNALLED_HOLD_SECONDS: Final = 60.0
+#: For so long after a signal's comparison of all keys, a further signal does not repeat it.
+COMPARISON_HOLDS_SECONDS: Final = 600.0
 POLL_SECONDS: Final = 0.01
 _NO_CUTOVER: Final = "writes on the source have resumed, and no cutover took place"
 
@@ -160,12 +162,20 @@ class Following:
             await self._follow_until_signal()
 
     async def _follow_until_signal(self) -> None:
-        """If a cutover fails, the import goes on, so that the next attempt need not compare all keys again."""
+        """A cutover first compares all keys again, because a client may have changed the target meanwhile. If it then
+        fails, the import goes on, and an attempt soon afterwards skips that comparison."""
+        compared_at = -inf
         while True:
             await self._until(lambda _: self._is_asked or not self._following)
             if not self._following:
                 break
             self._following = self._is_asked = False
+            if trio.current_time() > compared_at + COMPARISON_HOLDS_SECONDS:
+                show("Comparing all keys before the cutover.", err=True)
+                for gauge in self._gauges:
+                    gauge.carrier.replay.target.distrusted = True
+                await self._compare_changes()
+                compared_at = trio.current_time()
             try:
                 await self._hold(SIGNALLED_HOLD_SECONDS)
             except Failure as failure:
@@ -190,6 +200,7 @@ class Following:
     async def _obey_signals(self, scope: trio.CancelScope) -> None:
         """Stop gracefully on a signal, so that the position is saved. A second signal skips the last comparison.
         SIGUSR1 asks for the cutover."""
+        signal.signal(signal.SIGUSR1, signal.SIG_IGN)  # That holds again afterwards, so a late one kills nothing.
         with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM, signal.SIGUSR1) as signals:
             async for number in signals:
                 if number != signal.SIGUSR1:

@@ -165,6 +165,20 @@ def test_a_running_import_cuts_over_on_a_signal_and_outlives_a_refusal(tmp_path:
             running.kill()
 
 
+def test_a_signalled_cutover_notices_what_a_client_has_deleted_on_the_target(tmp_path: Path) -> None:
+    with lone(Node) as old, lone(Node) as new, old.client() as client, new.client() as other:
+        client.must("MSET", "kept", 1, "deleted", 2)
+        with begin(old, new, tmp_path / "position") as running:
+            try:
+                read_until(running, "To switch")
+                other.must("DEL", "deleted")
+                running.send_signal(signal.SIGUSR1)
+                assert "somebody else" in running.communicate(timeout=120)[1]
+                assert running.returncode == 1
+            finally:
+                running.kill()
+
+
 def test_a_signal_before_the_target_has_caught_up_pauses_nothing(tmp_path: Path) -> None:
     with Node(save="", repl_diskless_sync_delay=600) as old, lone(Node) as new, old.client() as client:
         running = begin(old, new, tmp_path / "position")
