@@ -40,6 +40,8 @@ class Position:
     sources: tuple[str, ...] = ()
     uncompared: tuple[str, ...] = ()
     records_definitions: bool = True  #: versions before 0.10.0 recorded no function libraries and search indexes
+    #: Versions before 0.12.0 would misread the record of keys. They refuse a position with this field instead.
+    has_short_hashes: bool = True
 
     def part(self, slots: Ranges) -> Part | None:
         """The part for the primary with these slots."""
