@@ -75,10 +75,10 @@ class KeyScan:
             rounds.add(self._imported_among(database, await self._primary.lacking(database, keys)))
         elif place:
             for number in map(hash, keys):
-                sums[number % _GROUPS] -= number
+                sums[number % _GROUPS] -= number | 1
         else:
             for number in map(hash, keys):
-                sums[number % _GROUPS] += number
+                sums[number % _GROUPS] += number | 1  # The hash of the empty name is 0.
             self._page = database, keys
         self._cursor = cursor
         if cursor == b"0":
