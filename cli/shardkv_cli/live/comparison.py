@@ -24,15 +24,13 @@ from .sieve import Sifted, sift
 
 #: The range of batch sizes for reading keys. Larger batches finish sooner but block the source longer.
 KEYS_READ: Final = range(20, 1001)
-#: The same for the scan of all keys, which does not read them in a transaction.
-KEYS_SIFTED: Final = range(20, 3201)
 READ_BYTES: Final = 4 << 20
 
 
-def _adjusted(count: int, size: int, limits: range) -> int:
+def _adjusted(count: int, size: int) -> int:
     """How many keys to read after a batch of so many keys and bytes."""
-    factor = 2 if size < READ_BYTES // 4 else 0.5 if size > READ_BYTES else 1
-    return min(limits[-1], max(limits[0], int(count * factor)))
+    factor = 2 if size < READ_BYTES // 4 else min(0.5, READ_BYTES / size) if size > READ_BYTES else 1
+    return min(KEYS_READ[-1], max(KEYS_READ[0], int(count * factor)))
 
 
 class Comparison:
@@ -80,11 +78,11 @@ class Comparison:
     def adjust_batch(self, values: Values) -> None:
         """Adjust the batch size for the next read."""
         size = sum(len(value.payload) for value in values.values() if value is not None)
-        self.at_once = _adjusted(self.at_once, size, KEYS_READ)
+        self.at_once = _adjusted(self.at_once, size)
 
     def count_sifted(self, sifted: Sifted) -> None:
         """Count the equal keys, and adjust the next batch."""
-        self.sifted_at_once = _adjusted(self.sifted_at_once, sifted.size, KEYS_SIFTED)
+        self.sifted_at_once = _adjusted(self.sifted_at_once, sifted.size)
         self.compared += len(sifted)
 
     async def _read(self, names: list[Name]) -> Values:
