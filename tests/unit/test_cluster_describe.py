@@ -137,13 +137,14 @@ def test_a_replaced_primary_stays_in_its_shard_and_an_empty_one_has_its_own() ->
 def test_slots_list_the_former_primary_as_a_replica_just_after_a_failover(keeps_last: bool) -> None:
     """phpredis crashes at the next failover if it has read a map in which the shard has no replica."""
 
-    def second_shard(view: ClusterView, *, connected: bool = True) -> list[bytes]:
-        seen = {**SEEN, replaced.id: Liveness(connected=connected)}
+    def second_shard(view: ClusterView, **liveness: object) -> list[bytes]:
+        seen = {**SEEN, replaced.id: Liveness(**liveness)}
         return [node[2][:1] for node in slots_reply(view, seen, Settings(), keeps_last=keeps_last)[1][2:]]
 
     replaced, empty = Node("d" * 40, shard_id=B), Node("e" * 40, shard_id="e" * 40)
     view = a_view().amend(B, shard_id=B).with_nodes([replaced, empty])
     assert second_shard(view) == [b"b", b"d"]
     assert second_shard(view, connected=False) == [b"b"]
+    assert second_shard(view, ping_sent=1.0) == [b"b"]
     assert second_shard(view.flag(replaced.id, on=NOADDR)) == [b"b"]
     assert second_shard(view.flag(replaced.id, on=FAIL)) == [b"b"]

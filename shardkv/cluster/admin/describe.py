@@ -154,12 +154,16 @@ def listed_replicas(view: ClusterView, seen: Seen, *, keeps_last: bool = False) 
     running = [node for node in running if keeps_last or not _is_leaving(node, seen)]
     by_primary = {node.primary: node for node in running}
     # A forced failover may have replaced a primary that is dead, and not yet marked as failed.
-    reached = [node for node in running if node is view.me or seen.get(node.id, _UNHEARD).connected]
+    reached = [node for node in running if node is view.me or _answers(seen.get(node.id, _UNHEARD))]
     by_shard = {node.shard_id: node for node in reached if not node.flags & NOADDR}
     for owner in (node for node in nodes if node.slots and node.id not in with_replica):
         if mate := by_primary.get(owner.id) or (by_shard.get(owner.shard_id) if owner.shard_id else None):
             listed.append((owner.id, mate))
     return listed
+
+
+def _answers(heard: Liveness) -> bool:
+    return heard.connected and not heard.ping_sent
 
 
 def _endpoint(node: Node, settings: Settings) -> str | None:
