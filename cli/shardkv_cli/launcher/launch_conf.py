@@ -99,8 +99,11 @@ def _own_include(lines: Sequence[Line]) -> Line | None:
     includes = [line for line in lines if _words(line)[0] == "include" and len(line.words) == 2]
     includes = [line for line in includes if Path(line.words[1]).is_absolute()] or includes
     if len(includes) > 1:
-        other = includes[1]
-        advice = "only the configuration file is included here; move your own include to the end"
+        first, other = includes[:2]
+        advice = (
+            f"either this line or line {first.number} includes the configuration file. Leave that one where it is, and "
+            "move your own include to the end"
+        )
         raise ConfigFault(other.source, other.number, other.text, advice)
     return next(iter(includes), None)
 
