@@ -56,6 +56,18 @@ def test_a_forced_successor_loses_only_the_writes_to_slots_that_it_takes_back():
     SmallLife(971980561).live()
 
 
+def test_a_forced_successor_shares_only_the_slots_that_it_takes_back():
+    SmallLife(456715049).live()
+
+
+def test_a_primary_gets_no_lease_for_the_shard_that_it_led_on_its_older_disk():
+    SmallLife(456715211).live()
+
+
+def test_an_open_slot_is_finished_although_an_older_node_knows_no_leader_of_an_empty_shard():
+    MixedLife(613811500).live()
+
+
 @pytest.mark.parametrize("number", range(6))
 def test_a_small_life_keeps_every_guarantee(seed, number):
     print(f'To replay it: make lives ARGS="--seed {seed + number} --small --replay"')

@@ -10,6 +10,7 @@ node hears from the new owners of the slots.
 
 An older disk may also say that its node has just taken a slot, and so should outbid the previous owner
 (``slot_claims.py``). A node that has since heard it without that slot, in a later epoch, tells it that this is over.
+Until it has dropped a slot that it is known to have given away, no voter gives it a lease.
 """
 
 from __future__ import annotations
@@ -39,6 +40,9 @@ def check_for_rollback(core: Core, peer: Peer, header: Header) -> None:
         and _can_be_replaced(view, node)
         and (_has_forgotten(view, node, header) or _has_forgotten_voters(last, header))
     )
+    has_left_that_shard = header.shard_id != node.shard_id and header.config_epoch < node.config_epoch
+    if is_rolled_back and has_left_that_shard and header.flags & MASTER:
+        peer.released = header.config_epoch, unpack_bitmap(header.slots)
     if is_rolled_back and not peer.is_rolled_back:
         core.log(
             "notice", f"Ignoring {peer.id}, which does not know that it leads its shard. Is its disk an older one?"

@@ -66,7 +66,7 @@ from ..bus.messages import SyncAck, SyncRequest
 from ..bus.validation import valid_id
 from ..busy import is_busy
 from ..timing import LEASE_MAX
-from ..topology.leaders import has_successor
+from ..topology.leaders import claims_released_slots, has_successor
 from ..voters.records import ALL_NODES
 from .in_sync import Copy, InSync
 from .state import Standbys
@@ -132,7 +132,8 @@ def receive_sync_request(core: Core, leader: Peer, request: SyncRequest, link: i
     if request.known is not None:
         learn(core, shard, request.known)
     counts_wrongly = leader.announced.release.names_no_leader and core.view.voter_list.acceptors != ALL_NODES
-    may_lead = not (counts_wrongly or has_successor(core, request.header))
+    is_outdated = has_successor(core, request.header) or claims_released_slots(core, request.header)
+    may_lead = not (counts_wrongly or is_outdated)
     agreed = _sound(request) and may_lead and _note(core, shard, leader.id, request)
     if agreed and request.number and leader.id == core.view.me.primary:
         core.as_replica.standbys = Standbys(request.standby, core.now + request.lease)

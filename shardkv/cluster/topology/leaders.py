@@ -68,6 +68,14 @@ def has_successor(core: Core, header: Header) -> bool:
     return leader is not None and leader.node != header.sender
 
 
+def claims_released_slots(core: Core, header: Header) -> bool:
+    """Whether a known primary claims slots that only its older disk has (``membership/rollbacks.py``)."""
+    epoch, released = core.peers[header.sender].released
+    if epoch != header.config_epoch:
+        return False
+    return bool(released & unpack_bitmap(header.slots) & ~core.view.nodes[header.sender].slots)
+
+
 def receive_correction(core: Core, sender: Node, pong: Pong) -> None:
     """Learn from the answer to a ping who leads this shard, or that its last leader has left it."""
     if pong.later_leader is not None:

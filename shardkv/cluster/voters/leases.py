@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING
 from ..bus.messages import LeaseGrant, LeaseRequest, Pong
 from ..retries import next_attempt, on_beat
 from ..timing import DRIFT, LEASE_MAX, RENEWAL
+from ..topology.leaders import claims_released_slots
 from ..topology.nodes import Node, NodeId
 from .ballots import open_vote
 from .records import Holder
@@ -126,6 +127,8 @@ def receive_lease_request(core: Core, primary: Peer, request: LeaseRequest, link
     """Back a primary if the rules allow it. Its header, or a later one, has been applied to the view."""
     node = core.view.nodes[primary.id]
     if not 0 < request.seconds <= LEASE_MAX or _voted_against(core, primary):
+        return
+    if claims_released_slots(core, request.header):
         return
     if node.shard_id == request.header.shard_id and _grant(core, node, request.seconds):
         core.send(link, LeaseGrant(core.header, request.sent, request.seconds))

@@ -30,6 +30,11 @@ class MixedWorld(LivingWorld):
         is_mixed = link.dialler in self.older or link.acceptor in self.older
         super()._carry(link, host, end, as_of_older_release(message) if is_mixed else message, earliest)
 
+    def views_agree(self):
+        """A posing node keeps track of leaders, which 0.8.0 does not, but hears of none in a shard without slots. So
+        its view counts only after its upgrade."""
+        return self.agreed(name for name in self.up() if name not in self.older)
+
     def has_older_electors(self, name):
         return self.machine(name)._core.has_older_electors(self.shard_of(name))
 
@@ -61,8 +66,7 @@ class MixedLife(SmallLife):
         self.loss = ""
 
     def _disagreements(self, names):
-        """A posing node keeps track of leaders, which 0.8.0 does not, but hears of none in a shard without slots. So
-        its view counts only after its upgrade."""
+        """``MixedWorld.views_agree`` says why the posing nodes are left out."""
         return super()._disagreements([name for name in names if name not in self.world.older])
 
     def _why_not_ready(self, name):

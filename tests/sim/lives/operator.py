@@ -48,7 +48,7 @@ class Operator:
     def _finish_open_slot(self):
         """Do what ``fix`` does once all nodes agree. Returns whether a slot may be open."""
         world = self.world
-        if len(self._reachable()) < len(self.places) or not world.agreed():
+        if len(self._reachable()) < len(self.places) or not world.views_agree():
             return True
         names = {world.id(name): name for name in self.places}
         for name in (name for name in self.places if world.view(name).me.is_primary):

@@ -60,7 +60,7 @@ class SmallLife(Life):
     def _recover(self):
         self._await_health()
         self._check_writes()
-        self.world.has_forced_past_a_handover = False
+        self.world.has_forced_past_a_handover, self.world.taken_back = False, 0
         if not self.world.shape.quorum:
             self.operator.delete_leftovers()
 

@@ -90,6 +90,7 @@ class LivingWorld(MigratingWorld):
         self.excused = set()  #: the acknowledged writes that the default durability may lose
         self.dissolved = set()  #: the shards whose last primary has left them, because it had no slots
         self.has_forced_past_a_handover = False
+        self.taken_back = 0  #: the slots that a forced successor and their new owner may both serve
         self.on_milestone = lambda name: None  #: called when a node's slots, role, vote or copy have changed
         self.no_stream_until = defaultdict(float)  #: by node, until when it can neither replicate nor be replicated
         self.lags_until = defaultdict(float)  #: by node, until when its links lose packets, which TCP sends again
@@ -142,6 +143,9 @@ class LivingWorld(MigratingWorld):
 
     def shard_of(self, name):
         return self.last_view(name).me.shard_id
+
+    def views_agree(self):
+        return self.agreed()
 
     # ---- the diary
 
@@ -213,6 +217,8 @@ class LivingWorld(MigratingWorld):
             self._reveal(host, (reply.operation.key, reply.operation.value))
         moment, winner = self._elected_at.get(self.shard_of(host.name), (0.0, ""))
         moment += self._renewed_for.get(self.shard_of(host.name), 0.0)
+        if self.taken_back >> reply.operation.key & 1 and len(self.serving(reply.operation.key)) > 1:
+            self.excused.add(reply.operation.value)
         if winner != host.name and self.now < moment + self.shape.node_timeout and not reply.operation.reads:
             self.excused.add(reply.operation.value)  # The former primary's lease has not ended yet.
 
@@ -253,9 +259,11 @@ class LivingWorld(MigratingWorld):
                 self.excused |= written - set(self.values(name, key))
 
     def _excuse_slots_taken_back(self, name):
-        """A forced successor claims slots that had left its shard, with its old keys (docs/operating.md)."""
+        """A forced successor claims slots that had left its shard, with its old keys (docs/moving-slots.md). It and
+        their new owner both accept writes until they hear of each other."""
         for key in self._keys_of(self.view(name).me.slots):
             if self._shard_of_key.get(key, self.shard_of(name)) != self.shard_of(name):
+                self.taken_back |= 1 << key
                 self.excused |= {each.value for each in self.operations if each.key == key and not each.reads}
 
     def _note_reelection(self, name):
@@ -418,5 +426,5 @@ class LivingWorld(MigratingWorld):
             return
         self._shard_of_key.update(dict.fromkeys(self._keys_of(slots), self.shard_of(host.name)))
         for other in self.hosts.values() if self.shape.quorum or self.shape.has_voters else ():
-            if other is not host and (both := self._writable(other)[0] & slots):
+            if other is not host and (both := self._writable(other)[0] & slots & ~self.taken_back):
                 raise Violation(f"{host.name} and {other.name} both serve slot {slots_of(both)[0]}")
