@@ -234,6 +234,10 @@ projects: servers ## the test suites of public projects, and client libraries th
 clients: servers ## real cluster clients and queue workers through restarts, resharding and a killed host, beside Redis (Debian; downloads; 20 minutes on an idle machine)
 	$(BIN)/python -m tests.projects.clients $(ARGS)
 
+.PHONY: beside-last
+beside-last: servers $(VENV)/.group-bench ## deadlines, short benchmarks and real clients on this version and the last release; fails if this one is worse (needs what make clients needs)
+	$(BIN)/python -m tests.released.beside_last $(ARGS)
+
 .PHONY: search-libraries
 search-libraries: setup $(VENV)/.group-search-libraries ## redis-om, RedisVL, LangChain and LangGraph on the search module (downloads)
 	$(PYTEST) tests/types/search/libraries.py $(ARGS)

@@ -44,6 +44,7 @@ TABLES: Final = {
     "durable": "writes:durable: the cost of durability quorum for SET",
     "safe-writes": "CPU of SET with quorum on three shards, beside Redis 8.8 with and without WAIT",
     "waitaof": "the latency of WAITAOF on an idle cluster in the production configuration",
+    "deadlines": "whether a quiet node ends blocked requests, pauses and idle clients on time",
     "snapshots": "saving, loading, and client latency during BGSAVE",
     "large-data": "BGSAVE, full syncs and a restart with a gigabyte, under writes, beside Redis 8.8",
     "restarts": "a rolling restart and check --data in the production configuration with a gigabyte, under writes",

@@ -16,6 +16,8 @@ REACHED: Final[dict[str, dict[str, float]]] = tomllib.loads(Path(__file__).with_
 #: On a shared machine, a figure in one of these units varies by a third from run to run.
 TIMES: Final = frozenset({"µs", "ms", "s", "a second", "% of a core"})
 NOISE: Final = 1.35
+#: Sizes and counts vary by less than a tenth.
+SIZE_NOISE: Final = 1.1
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,6 +34,13 @@ class Figure:
     @property
     def value(self) -> float:
         return self.ours / self.theirs if self.theirs else self.ours
+
+    def is_worse_than(self, other: Figure) -> bool:
+        """Whether it is worse than another version's figure by more than the noise."""
+        margin = NOISE if self.unit in TIMES else SIZE_NOISE
+        if self.least is not None or self.unit == "a second":
+            return self.ours * margin < other.ours
+        return self.ours > other.ours * margin
 
     def verdict(self, table: str) -> str:
         """Returns "worse" beyond the limit, "missed" between the goal and the limit, and otherwise nothing."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import atexit
+import hashlib
 import os
 import shutil
 import subprocess
@@ -17,6 +18,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.archives import extract_all
+from tests.support.debian_packages import run
 from tests.support.processes import Node, OptionValue
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -55,6 +57,17 @@ class ReleasedNode(Node):
         folders = [source(cls.commit) / folder for folder in ("", "nodes", "cli")]
         found = f"PYTHONPATH={os.pathsep.join(map(str, folders))}"
         return ("env", found, sys.executable, "-m", "shardkv_cli.node")
+
+
+def install(release: type[ReleasedNode], folder: Path) -> Path:
+    """Compile and install a release below that folder, unless it is there, and return its Python. Raises Failed."""
+    home = folder / f"{release.commit}-{hashlib.sha256(sys.version.encode()).hexdigest()[:8]}"
+    python = home / "bin" / "python"
+    if not (home / "bin" / "shardkv-node").exists():
+        print(f"compiling {release.version} into {home}", file=sys.stderr, flush=True)
+        run(sys.executable, "-m", "venv", "--clear", str(home))
+        run("env", "SHARDKV_COMPILED=1", str(python), "-m", "pip", "install", "-q", str(source(release.commit)))
+    return python
 
 
 def _release(ordinal: str, version: str, commit: str) -> type[ReleasedNode]:

@@ -37,7 +37,6 @@ CREATE_THREE_SHARDS: Final = re.sub(
     "(?m)^shardkv-admin create-cluster .*\n", blocks(GROWING, "text", "## Starting with three shards")[0], CREATE
 )
 EXPORTS: Final = "".join(re.findall(r"^export .*\n", CREATE, re.MULTILINE))
-_BIN: Final = Path(sys.executable).parent
 
 
 class LaunchedHost:
@@ -93,6 +92,9 @@ class LaunchedHost:
 class Launched:
     """The hosts and the operator's tools. At the end of a ``with`` block all processes are killed."""
 
+    #: The folder with ``shardkv-node`` and ``shardkv-admin``.
+    programs = Path(sys.executable).parent
+
     def __init__(self, folder: Path, replicas: int = 2, most_nodes: int = 3) -> None:
         self.folder, self.replicas, self.most_nodes = folder, replicas, most_nodes
         self.port = free_run_of_ports(3 * most_nodes)
@@ -136,7 +138,7 @@ class Launched:
 
     @property
     def environment(self) -> dict[str, str]:
-        path = f"{_BIN}{os.pathsep}{os.environ['PATH']}"
+        path = f"{self.programs}{os.pathsep}{os.environ['PATH']}"
         return os.environ | {"PATH": path, "XDG_STATE_HOME": str(self.folder), "REDISCLI_AUTH": self.password}
 
     def localized(self, code: str) -> str:

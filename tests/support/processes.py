@@ -9,7 +9,7 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from shardkv_testing.process import Forked, ServerProcess
 
@@ -20,6 +20,9 @@ from .wire import Client
 from .wire_replies import Refusal
 
 OptionValue: TypeAlias = str | int | Sequence[str | int]
+
+#: This variable makes a benchmark start the nodes of another installation. It names that installation's Python.
+TESTED_PYTHON: Final = "SHARDKV_TESTED_PYTHON"
 
 #: The logs of servers that were found crashed during the current test.
 crash_logs: list[str] = []
@@ -152,7 +155,7 @@ class Server(ServerProcess):
 class Node(Server):
     """A ``shardkv-node``."""
 
-    program: Sequence[str] = (sys.executable, "-m", "shardkv_cli.node")
+    program: Sequence[str] = (os.environ.get(TESTED_PYTHON, sys.executable), "-m", "shardkv_cli.node")
     #: Whether it is forked from a process that has imported everything. Set by ``conftest.py``; benchmarks do not.
     forked = False
     is_foreign = False

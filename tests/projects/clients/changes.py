@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from .applications import CRASH, FAILED, KINDS, SHORT_SCAN, WRONG, Applications, Harm, running
-from .clusters import Redis, Setup, Shardkv, write_java_stores
+from .clusters import Redis, Released, Setup, Shardkv, write_java_stores
 from .libraries import Program
 from .workers import Workers
 
@@ -90,12 +90,17 @@ def play(cluster: Cluster, programs: Mapping[str, Program], steps: Sequence[str]
 
 
 def play_both(
-    setup: Setup, programs: Mapping[str, Program], steps: Sequence[str], folder: Path
+    setup: Setup, programs: Mapping[str, Program], steps: Sequence[str], folder: Path, release: Path | None = None
 ) -> tuple[Outcome, Outcome]:
-    """The outcomes of shardkv and of Redis. Both run at the same time, so they share the machine's load."""
-    with Shardkv(folder, setup) as ours, Redis(ours) as theirs, ThreadPoolExecutor() as threads:
-        if "jedis" in programs:
-            write_java_stores(folder)
+    """The outcomes of shardkv, and of Redis or the release with that Python. Both run at the same time, so they share
+    the machine's load."""
+    with (
+        Shardkv(folder, setup) as ours,
+        Released(folder / "release", setup, release) if release else Redis(ours) as theirs,
+        ThreadPoolExecutor() as threads,
+    ):
+        for certificates in {ours.access.folder, theirs.access.folder} if "jedis" in programs else ():
+            write_java_stores(certificates)
         first, second = (threads.submit(play, cluster, programs, steps) for cluster in (ours, theirs))
         return first.result(), second.result()
 
@@ -115,11 +120,11 @@ KNOWN_AFTER_KILL: Final = (*KNOWN_CASES, ("node-redis old", "default", FAILED), 
 
 
 def _is_worse(ours: int, theirs: int, kind: str) -> bool:
-    """Whether a count exceeds Redis's by more than runs vary."""
+    """Whether a count exceeds the other server's by more than runs vary."""
     return ours > 2 * theirs + (10 if kind == FAILED else 2)
 
 
-def faults(ours: Outcome, theirs: Outcome) -> Iterator[str]:
+def faults(ours: Outcome, theirs: Outcome, other_server: str) -> Iterator[str]:
     """What shardkv must not do to its clients."""
     for step, lost in ours.lost_jobs.items():
         if lost and step != KILL:
@@ -132,12 +137,12 @@ def faults(ours: Outcome, theirs: Outcome) -> Iterator[str]:
                 mine, other = (each.count(client, mode, kind, planned=planned) for each in (ours, theirs))
                 if not is_known and ((mine and planned and is_forbidden) or _is_worse(mine, other, kind)):
                     when = "planned work" if planned else KILL
-                    yield f"{client} ({mode}), {kind} in {when}: {mine}, and {other} on Redis"
+                    yield f"{client} ({mode}), {kind} in {when}: {mine}, and {other} on {other_server}"
 
 
-def table(programs: Mapping[str, Program], ours: Outcome, theirs: Outcome) -> Iterator[str]:
-    """Lines with the counts of shardkv and of Redis."""
-    yield f"{'shardkv / Redis':48}{'planned work':60}{KILL}"
+def table(programs: Mapping[str, Program], ours: Outcome, theirs: Outcome, other_server: str) -> Iterator[str]:
+    """Lines with the counts of shardkv and of the other server."""
+    yield f"{'shardkv / ' + other_server:48}{'planned work':60}{KILL}"
     yield f"{'':22}{'mode':10}{'requests':16}" + "".join(f"{kind:12}" for kind in KINDS * 2)
     for client, mode in ours.requests:
         counts = [

@@ -103,6 +103,15 @@ class Shardkv(Launched):
         self.stop_host(3)
 
 
+class Released(Shardkv):
+    """The same with the nodes and the tool of a release, which is installed for that Python."""
+
+    def __init__(self, folder: Path, setup: Setup, python: Path) -> None:
+        folder.mkdir()
+        self.programs = python.parent
+        super().__init__(folder, setup)
+
+
 class _RedisNode(Redis88):
     def __init__(self, cluster: Redis, host: int) -> None:
         self.host, self._cluster = HOSTS[host], cluster
