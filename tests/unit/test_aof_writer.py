@@ -2,19 +2,45 @@
 
 from __future__ import annotations
 
+import re
+import threading
 from pathlib import Path
 
+from shardkv_node.disk import aof_writer
 from shardkv_node.disk.durable_files import Disk
 from shardkv_node.process.clock import stopwatch
 
 from tests.unit.logged_engine import Logged
 
 
-def test_a_reply_follows_its_write_during_an_fsync_that_is_not_slow(tmp_path: Path) -> None:
+def test_a_reply_follows_its_write_during_an_fsync_that_is_not_slow(tmp_path: Path, monkeypatch) -> None:
     logged = Logged(tmp_path, Disk(), policy="everysec")
     logged.log.writer.flushing.began(stopwatch() + 3600)  # It stays young, however long this test takes.
+    monkeypatch.setattr(aof_writer, "SLOW_SYNC", 3600)
     logged.do("SET", "b", 2)
     assert written(tmp_path).endswith(b"b\r\n$1\r\n2\r\n")
+
+
+def test_a_write_that_waits_for_a_slow_fsync_holds_the_node_up_only_briefly(tmp_path: Path) -> None:
+    class StalledDisk(Disk):
+        def write(self, descriptor: int, data: bytes) -> int:
+            assert is_free.wait(60)
+            return super().write(descriptor, data)
+
+    is_free = threading.Event()
+    is_free.set()
+    logged = Logged(tmp_path, StalledDisk(), policy="everysec")
+    flushing, before = logged.log.writer.flushing, written(tmp_path)
+    is_free.clear()
+    flushing.began(stopwatch() + 3600)
+    logged.do("SET", "first", 1)
+    flushing.began(0.0)
+    logged.do("SET", "second", 2)
+    assert written(tmp_path) == before
+    is_free.set()
+    flushing.ended(ok=True)
+    logged.do("SET", "third", 3)
+    assert re.findall(b"first|second|third", written(tmp_path)) == [b"first", b"second", b"third"]
 
 
 def test_a_pending_fsync_is_counted_in_info(tmp_path: Path) -> None:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import errno
 import os
 from collections.abc import Callable
+from concurrent.futures import Future, wait
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -12,14 +14,14 @@ import trio
 
 from shardkv.extensions import SharedField
 from shardkv.persist.aof.checksums import Checksum, RunningChecksum
-from shardkv.persist.aof.flushing import ALWAYS, NEVER, Flushing, Sync
+from shardkv.persist.aof.flushing import ALWAYS, EVERYSEC, NEVER, SLOW_SYNC, Flushing, Sync
 from shardkv.persist.aof.marks import MarkWriter, ResumePoint
 from shardkv.persist.aof.records import Recorder
 from shardkv.persist.aof.state import AofState
 from shardkv.persist.aof.synced import SyncedWrites, SyncPoint
 
 from ..process import clock
-from .background import POLL_SECONDS, in_disk_thread
+from .background import POLL_SECONDS, in_disk_thread, start_thread
 from .durable_files import Disk
 
 if TYPE_CHECKING:
@@ -42,6 +44,7 @@ class AofWriter:
         "_on_fatal",
         "_record_latency",
         "_retired",
+        "_writing",
         "checksum",
         "child_is_working",
         "descriptor",
@@ -82,6 +85,7 @@ class AofWriter:
         self._record_latency = record_latency
         self.descriptor: SharedField[int | None] = None
         self.unwritten: SharedField[list[bytes]] = []  #: what was recorded in earlier rounds
+        self._writing: Future[int] | None = None  #: the thread that writes the beginning of ``unwritten``
         self._retired: list[int] = []  #: old files awaiting a final fsync and close
 
     # ---- files
@@ -132,6 +136,7 @@ class AofWriter:
 
     def abandon(self) -> None:
         """Close the file and discard the unwritten records."""
+        self._await_writing()
         if self.descriptor is not None:
             self._disk.close(self.descriptor)
             self.descriptor = None
@@ -161,15 +166,33 @@ class AofWriter:
         now = clock.stopwatch()
         policy = self._config.appendfsync
         flushing = self.flushing
+        # A copy that is in sync must come back with what it has acknowledged, so its writes wait for no fsync.
+        may_postpone = not force and self._config.durability != "quorum"
         if not force:
             failed_just_now = self.state.write_fault and not flushing.may_retry(now)
-            # A copy that is in sync must come back with what it has acknowledged, so its writes wait for no fsync.
-            if failed_just_now or not (self._config.durability == "quorum" or flushing.may_write(policy, now)):
+            if failed_just_now or (may_postpone and not flushing.may_write(policy, now)):
                 self._hold_back()
                 return
             if flushing.delayed != self.state.delayed:
                 self._delayed()
-        self.append(b"".join((*self.unwritten, self._take())), now)
+        data = b"".join((*self.unwritten, self._take()))
+        if may_postpone and policy == EVERYSEC and self._writing is None and flushing.may_block(now):
+            self._writing = start_thread(partial(self._write_once, self.descriptor, data))
+            if not wait([self._writing], SLOW_SYNC).done:
+                self.unwritten, self.state.buffered = [data], len(data)
+                return
+        self.append(data, now, self._await_writing())
+
+    def _write_once(self, descriptor: int, data: bytes) -> int:
+        try:
+            return self._disk.write(descriptor, data)
+        except OSError:
+            return 0  # ``append`` tries again, and reports the error.
+
+    def _await_writing(self) -> int:
+        """Wait for the thread that writes during an fsync, if there is one, and return how much it has written."""
+        writing, self._writing = self._writing, None
+        return 0 if writing is None else writing.result()
 
     def append(self, data: bytes, now: float, written: int = 0) -> None:
         """The rest of a ``commit`` that began at ``now``, and has ``written`` so much. The compiled rounds begin it

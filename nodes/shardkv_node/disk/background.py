@@ -22,9 +22,9 @@ POLL_SECONDS: Final = 0.002
 Steps: TypeAlias = Generator[Callable[[], object], None, None]
 
 
-def start_thread(work: Callable[[], object]) -> Future[object]:
+def start_thread(work: Callable[[], T]) -> Future[T]:
     """Start a function in a thread of its own, or run it now if the system refuses a thread."""
-    future: Future[object] = Future()
+    future: Future[T] = Future()
 
     def run() -> None:
         try:

@@ -2,8 +2,8 @@
 
 The buffer is written once per round, before that round's replies are sent. With ``always`` it is also fsynced first.
 With ``everysec`` a thread fsyncs once a second, and for WAITAOF. A write can block until that fsync has ended. On a
-healthy disk that is soon, so the node writes all the same. On a slow disk it postpones the write for at most two
-seconds, and its replies then precede their writes.
+healthy disk that is soon, so the node has another thread write, and waits for it briefly. On a slow disk it postpones
+the write for at most two seconds, and its replies then precede their writes.
 
 Times are monotonic seconds; positions are byte offsets in the current file.
 """
@@ -69,6 +69,10 @@ class Flushing:
         self._postponed = None
         self.delayed += 1
         return True
+
+    def may_block(self, now: float) -> bool:
+        """Whether an fsync is running that is not known to be slow yet, and that a write may have to wait for."""
+        return now < self.slow_from < inf
 
     def recovered(self) -> None:
         """Writing works again."""

@@ -90,8 +90,7 @@ cdef bint write_aof(Rounds rounds) except -1:
         return False
     if <str>rounds.config.appendfsync == SYNCS_ALWAYS:
         return False
-    cdef double began = clock_seconds(CLOCK_BOOTTIME)
-    if began >= field_float(field_get(writer, FLUSHING), SLOW_FROM) and rounds.config.durability != "quorum":
+    if field_float(field_get(writer, FLUSHING), SLOW_FROM) < INFINITY and rounds.config.durability != "quorum":
         return False
     cdef bint is_annotated = field_get(writer, POSITION) != Py_None
     if is_annotated:
@@ -102,6 +101,7 @@ cdef bint write_aof(Rounds rounds) except -1:
     del rounds.records[:]
     if is_annotated:
         data = append_checksum(field_get(writer, CHECKSUM), data)
+    cdef double began = clock_seconds(CLOCK_BOOTTIME)
     try:
         written = OS.write(descriptor, data)
     except OSError:
