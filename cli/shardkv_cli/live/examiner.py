@@ -76,9 +76,11 @@ class Examiner:
         self._has_begun = True
 
     async def _occasion_for(self, info: str) -> Occasion:
-        """A server that keeps running also takes a new replication id when it frees its backlog."""
-        known = ids_of(info) & self._permit.sources
-        if not known or (known == {parse_info(info).get("run_id")} and not await self._primary.databases()):
+        """A primary that keeps running takes a new replication id when it frees its backlog. A replica takes one only
+        from its primary, which may have come back empty."""
+        facts, known = parse_info(info), ids_of(info) & self._permit.sources
+        has_other_primary = facts.get("role") == "slave" and known == {facts.get("run_id")}
+        if not known or (has_other_primary and not await self._primary.databases()):
             return Occasion.EMPTIED
         is_resumed = self._replay.feed.history == self._history and not self._replay.copying
         return Occasion.RESUMED if is_resumed else Occasion.COPIED

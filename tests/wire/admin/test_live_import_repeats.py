@@ -192,6 +192,15 @@ def test_a_source_whose_primary_has_come_back_empty_stops_the_import(old: Server
         assert "the last copy of 1 key(s)" in fails(bring(replica, new, tmp_path, "--yes", "--wait"))
 
 
+def test_a_drained_source_that_has_freed_its_backlog_is_imported(old: Server, new: Server, run: Import) -> None:
+    send(old, "RPUSH jobs a; CONFIG SET repl-backlog-ttl 1")
+    succeeds(run("--wait"))
+    send(old, "LPOP jobs")
+    wait_for(lambda: facts(old)["repl_backlog_active"] == "0", 60)
+    succeeds(run("--wait"))
+    assert ask(new, "DBSIZE") == 0
+
+
 def test_a_repeat_finds_the_record_through_another_node(old: Server, tmp_path: Path) -> None:
     with any_cluster(Node, 2) as target:
         first, second = map(place, target.nodes)
