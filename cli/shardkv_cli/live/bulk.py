@@ -1,12 +1,16 @@
-"""Reads many keys of one database, without an object for each request."""
+"""Reads many keys at once. Those of one database need no object for each request."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from .reading import GONE, Value
-from .servers import Answer, Servers, answer_of
+from shardkv.keyspace.slots import key_slot
+
+from .changes import Name
+from .reading import GONE, Value, steps_for
+from .servers import Answer, RequestBatch, Servers, answer_of
 
 _EXPIRY: Final = b"*2\r\n$11\r\nPEXPIRETIME\r\n$%d\r\n%b\r\n"
 _VALUE: Final = b"*2\r\n$4\r\nDUMP\r\n$%d\r\n%b\r\n" + _EXPIRY
@@ -46,6 +50,16 @@ async def read_keys(
 ) -> Readings:
     """Read the values of keys. A caller that reads them twice may make their ``reading_requests`` once."""
     return Readings(*await servers.send_encoded(database, keys, requests or reading_requests(keys), 2))
+
+
+async def read_names(servers: Servers, names: Sequence[Name]) -> Readings:
+    """Read keys of any databases in one round trip."""
+    databases = {database for database, _ in names}
+    if len(databases) == 1:
+        return await read_keys(servers, databases.pop(), [key for _, key in names])
+    answers = await servers.send([RequestBatch(key_slot(name[1]), steps_for([name])) for name in names])
+    pairs = [answer if isinstance(answer, list) else [answer, answer] for answer in answers]
+    return Readings([payload for payload, _ in pairs], [time for _, time in pairs])
 
 
 async def read_times(servers: Servers, database: int, keys: list[bytes]) -> list[Any]:

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from itertools import compress
 from typing import Final
 
 from shardkv.errors import ReplyError
 
 from ..exits import Failure
-from .bulk import read_keys, read_times
+from .bulk import read_names, read_times
 from .changes import Name, by_database
 from .imported_keys import State
 from .permit import Permit
@@ -37,9 +37,7 @@ class Gate:
         """Send changes, and answer with OWN_DATA for those whose keys are not as the import has left them."""
         imported, lost = self._permit.imported, self._servers.lost_connections
         names = {name: None for parcel in parcels for name in parcel.names}
-        refused: dict[Name, Answer] = {}
-        for database, keys in by_database(names).items():
-            refused |= await self._refusals(database, keys)
+        refused = await self._refusals(by_database(names))
         if self._servers.lost_connections != lost:  # Another server may answer next.
             return [next(answer for answer in refused.values() if isinstance(answer, Failure))] * len(parcels)
         answers = [next((refused[name] for name in each.names if name in refused), None) for each in parcels]
@@ -58,7 +56,7 @@ class Gate:
         if suspects and not permit.caught_up:  # A missing key is no client's work yet.
             times = await read_times(self._servers, database, keys)
             suspects = [key for key, time in zip(keys, times, strict=True) if time != GONE]
-        refusals = await self._refusals(database, suspects)
+        refusals = await self._refusals({database: suspects})
         if self._servers.lost_connections != lost:  # Another server may answer next.
             return dict.fromkeys(keys, Failure("the connection was lost"))
         if failed := {key: answer for (_, key), answer in refusals.items()}:
@@ -68,18 +66,22 @@ class Gate:
         (replies,) = await self._servers.send_encoded(database, keys, requests, 1)
         return failed | {key: answer_of([reply]) for key, reply in zip(keys, replies, strict=True) if reply != b"OK"}
 
-    async def _refusals(self, database: int, keys: list[bytes]) -> dict[Name, Answer]:
+    async def _refusals(self, keys_of: Mapping[int, list[bytes]]) -> dict[Name, Answer]:
         """OWN_DATA for each key that somebody else has written, and the error for each that cannot be read."""
-        states = zip(keys, self._permit.imported.states(database, keys), strict=True)
-        keys = [key for key, state in states if state is not State.CHANGING]
+        names = [
+            (database, key)
+            for database, keys in keys_of.items()
+            for key, state in zip(keys, self._permit.imported.states(database, keys), strict=True)
+            if state is not State.CHANGING
+        ]
         refused: dict[Name, Answer] = {}
-        for first in range(0, len(keys), READ_MAX):
-            found = await read_keys(self._servers, database, some := keys[first : first + READ_MAX])
-            for at, key in enumerate(some):
+        for first in range(0, len(names), READ_MAX):
+            found = await read_names(self._servers, some := names[first : first + READ_MAX])
+            for at, name in enumerate(some):
                 if (there := found.value(at)) is None and not is_sound(answer := found.answer(at)):
-                    refused[database, key] = answer
-                elif not self._permit.is_untouched((database, key), there):
-                    refused[database, key] = OWN_DATA
+                    refused[name] = answer
+                elif not self._permit.is_untouched(name, there):
+                    refused[name] = OWN_DATA
         return refused
 
     def _remember(self, names: Sequence[Name]) -> None:

@@ -20,7 +20,7 @@ from .primary import Primary, SourceChanged
 from .reading import Value
 from .rounds import Rounds
 from .sending import agrees, batch_of
-from .servers import PORTION, is_temporary
+from .servers import PORTION, PORTION_BYTES, is_temporary
 from .target import Target
 from .vector_updates import VectorUpdates
 
@@ -89,11 +89,14 @@ class Replay:
             self.hold_back()
 
     def _pull(self) -> bool:
-        """Parse some of the received stream. Returns whether there was any."""
+        """Parse a portion of the received stream. Returns whether there was any."""
         if self.feed.snapshot is not None:
             raise SourceChanged
-        self.waiting += self._cutter.feed(data := self.feed.take(PARSED_BYTES))
-        return bool(data)
+        size, enough = 0, len(self.waiting) + PORTION
+        while size < PORTION_BYTES and len(self.waiting) < enough and (data := self.feed.take(PARSED_BYTES)):
+            self.waiting += self._cutter.feed(data)
+            size += len(data)
+        return size > 0
 
     def _has_parsed(self, history: str, offset: int) -> bool:
         """Raises SourceChanged if a failover has made the offset meaningless."""

@@ -32,6 +32,8 @@ VIEW_SECONDS: Final = 5.0
 SCAN_COUNT: Final = 2000
 #: Requests that are sent before their replies are read.
 PORTION: Final = 4000
+#: Large requests fill a portion at this many bytes. A smaller portion would wait too often for a distant server.
+PORTION_BYTES: Final = 1 << 22
 
 Answer: TypeAlias = "list[Reply] | Failure"
 

@@ -18,6 +18,7 @@ from shardkv.resp.request_bytes import pack_request
 
 from ..exits import Failure
 from ..restoring import CHUNK, restore_request
+from .servers import PORTION, PORTION_BYTES
 
 if is_compiled("shardkv.persist.rdb.key_cutter"):
     from shardkv.persist.rdb.key_cutter import cut_keys
@@ -31,6 +32,10 @@ class Portion(NamedTuple):
     database: int
     keys: list[bytes]
     requests: list[bytes]
+
+    @property
+    def is_full(self) -> bool:
+        return len(self.keys) >= PORTION or sum(map(len, self.requests)) >= PORTION_BYTES
 
 
 class Restores:
@@ -55,7 +60,7 @@ class Restores:
                 proof.feed(self._file.read(CHUNK))
 
     def __iter__(self) -> Iterator[Portion]:
-        """The keys of each chunk of the file. Raises Failure."""
+        """The keys of the file, in portions. Raises Failure."""
         reader = RdbReader(Config(), take=None if cut_keys is None else self._cut)
         try:
             self._refuse_path_hashes()
@@ -71,7 +76,8 @@ class Restores:
                         yield from self._end_portion(event.index)
                     else:
                         self._note(event)
-                yield from self._end_portion(self._portion.database)
+                if reader.done or self._portion.is_full:
+                    yield from self._end_portion(self._portion.database)
         except RdbFault as fault:
             raise Failure(f"the source's snapshot cannot be read: {fault}") from None
         except OSError as error:

@@ -18,8 +18,8 @@ from ..exits import Failure
 from ..server_texts import Error, says
 from ..slots import SLOTS
 from ..survey.view import parse_info, parse_nodes
-from .bulk import read_keys
-from .changes import Name, Step, by_database
+from .bulk import read_names
+from .changes import Name, Step
 from .feed import PATIENCE, PAUSE
 from .gate import OWN_DATA, Gate
 from .patience import Patience
@@ -122,13 +122,12 @@ class Target:
         """The values of keys, without those that cannot be read just now. Raises Failure."""
         values: dict[Name, Value | None] = {}
         errors: list[Answer] = []
-        for database, keys in by_database(names).items():
-            found = await read_keys(self.servers, database, keys)
-            for at, key in enumerate(keys):
-                if (there := found.value(at)) is None and error_in(answer := found.answer(at)):
-                    errors.append(answer)
-                else:
-                    values[database, key] = there
+        found = await read_names(self.servers, names)
+        for at, name in enumerate(names):
+            if (there := found.value(at)) is None and error_in(answer := found.answer(at)):
+                errors.append(answer)
+            else:
+                values[name] = there
         if errors:
             await self._tolerate(errors[0], (0, [b"DUMP"]), self._reading)
         elif names:
