@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import secrets
+from contextlib import suppress
 from itertools import cycle
 from typing import Any, Self
 
@@ -26,6 +27,17 @@ def info_of(node: ClusterServer) -> dict[str, str]:
 def front_of(cluster: Cluster) -> ClusterServer:
     wait_for(lambda: any(info_of(node)["endpoint_front"] == "1" for node in cluster.nodes if not node.ended))
     return next(node for node in cluster.nodes if not node.ended and info_of(node)["endpoint_front"] == "1")
+
+
+def wait_for_endpoint(host: str, port: int) -> None:
+    """A replica refuses clients until it has heard of an ``endpoint-port`` that CONFIG SET has given its primary."""
+
+    def is_served() -> bool:
+        with suppress(ConnectionError), Client(host, port) as client:
+            return client("PING") == "PONG"
+        return False
+
+    wait_for(is_served, 60)
 
 
 def wait_for_replicas(replicas: list[Node]) -> None:

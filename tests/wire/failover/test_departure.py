@@ -13,6 +13,7 @@ from contextlib import contextmanager, suppress
 import pytest
 
 from shardkv.keyspace.slots import key_slot
+from tests.support.endpoints import wait_for_endpoint
 from tests.support.forks import run_admin
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
@@ -152,6 +153,7 @@ def test_monitoring_subscribers_the_tool_and_the_endpoint_port_hold_no_node_up(p
     _, replica = pair
     for node in pair:
         ask(node, "CONFIG", "SET", "endpoint-port", port := free_port())
+    wait_for_endpoint(replica.host, port)
     with replica.client() as monitor, replica.client() as subscriber, replica.client() as tool:
         subscriber("SUBSCRIBE", "news")
         tool.pipeline([("CLIENT", "CAPA", "cluster"), ("READONLY",), ("GET", "count")])

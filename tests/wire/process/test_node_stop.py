@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.certificates import Authority
+from tests.support.endpoints import wait_for_endpoint
 from tests.support.ports import free_port, free_ports
 from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
@@ -72,6 +73,7 @@ def test_a_node_of_a_cluster_disconnects_its_clients_before_the_final_snapshot(
             operator = stack.enter_context(node.client())
             endpoint = int(operator.must("CONFIG", "GET", "endpoint-port")[1])
             ports = [node.port, endpoint, endpoint + 10_000]
+            wait_for_endpoint(node.host, endpoint)
             wait_for(lambda ports=ports: all(map(is_open, ports)))
             clients = [stack.enter_context(Client(node.host, port)) for port in ports]
             assert [client("PING") for client in clients] == ["PONG"] * 3
