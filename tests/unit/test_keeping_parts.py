@@ -18,7 +18,7 @@ from shardkv_cli.keeping.costs import Meter
 from shardkv_cli.keeping.election import KeeperElection, keepers_in
 from shardkv_cli.keeping.execution import carry_out
 from shardkv_cli.keeping.gathering import gather
-from shardkv_cli.keeping.home import Shape, create_files, plan_home
+from shardkv_cli.keeping.home import Shape, create_files, default_counts, plan_home
 from shardkv_cli.keeping.keeper import Keeper, Limits, default_goal
 from shardkv_cli.keeping.keeper_log import KeeperLog
 from shardkv_cli.keeping.model import Attach, Member, Release, Step
@@ -230,6 +230,28 @@ def test_a_wrong_command_line_is_one_line_and_exit_code_two(tmp_path: Path, word
     assert done.exit_code == 2, done.output
     assert said in done.output.splitlines()[-1]
     assert not (tmp_path / "new").exists()
+
+
+@pytest.mark.parametrize(
+    ("others", "homes", "replicas"),
+    [
+        (["slave", "slave", "slave"], 6, 1),
+        (["slave", "slave", "master,fail"], 6, 1),
+        (["slave", "slave"], 6, 1),
+        (["master", "master", "master"], 6, 0),
+        ([], 3, 0),
+    ],
+)
+def test_a_missing_node_keeps_its_place_in_a_folders_shape(tmp_path: Path, others, homes: int, replicas: int) -> None:
+    roles = [("master", number) for number in range(3)] + [(flags, "") for flags in others]
+    lines = [
+        f"{at:040} 127.0.0.1:{7000 + at}@1 {flags} {'0' * 40 if flags == 'slave' else '-'} 0 0 1 connected {slot}"
+        for at, (flags, slot) in enumerate(roles)
+    ]
+    for port in range(7000, 7000 + homes):
+        (tmp_path / str(port)).mkdir()
+        (tmp_path / str(port) / "nodes.conf").write_text("\n".join(lines))
+    assert default_counts(tmp_path, 7000, None, None) == (3, replicas)
 
 
 def test_a_start_that_failed_halfway_starts_over(tmp_path: Path) -> None:

@@ -75,14 +75,16 @@ def earlier_homes(folder: Path, port: int) -> list[Path]:
 def default_counts(folder: Path, port: int, shards: int | None, replicas: int | None) -> tuple[int, int]:
     """The numbers of shards and replicas. One that is not given is no larger than that of the folder's cluster, so that
     it adds no nodes."""
-    views = (stored_nodes(home) for home in earlier_homes(folder, port))
-    nodes = next((view for view in views if any(node.slots for node in view)), [])
+    homes = earlier_homes(folder, port)
+    nodes = next((view for view in map(stored_nodes, homes) if any(node.slots for node in view)), [])
     owners = sum(bool(node.slots) for node in nodes)
     shards = shards or min(FEWEST_PRIMARIES, owners or FEWEST_PRIMARIES)
     if replicas is None:
         replicas = 2 if shards == 1 else 1
         if owners:
-            average = sum(node.primary is not None for node in nodes) / owners  # A failed primary is no replica yet.
+            # A node that has failed, or that the cluster has forgotten, still has its place in the folder.
+            spares = sum(node.is_primary and not node.slots and not node.is_failing for node in nodes)
+            average = (max(len(nodes), len(homes)) - spares - owners) / owners
             replicas = min(replicas, ceil(average) if shards > owners else floor(average))
     return shards, replicas
 
