@@ -78,3 +78,15 @@ def test_the_engine_has_each_new_lease_before_the_next_report_of_progress(seed) 
         assert world.ask(client, "SET b slow") == [b"+OK\r\n"]
         slow_down(world, primary, LONG)
         assert world.ask(client, "SET b slow") is None
+
+
+def test_a_node_does_not_spin_in_the_last_millisecond_of_its_lease(seed) -> None:
+    """The engine counts whole milliseconds, so for it that lease is over already."""
+    with WithoutQuorum(seed) as world:
+        primary = world.owner(SLOT)
+        world.cluster.freeze(primary.host.name, LONG)
+        world.cluster.wait(primary.host.machine.serves_until - world.cluster.now - 0.0005)
+        world.now = primary.engine.time.lease + 1
+        planned = len(world._events)
+        primary.bridge.before_replies()
+        assert (primary.engine.time.lease, len(world._events)) == (world.now, planned)

@@ -181,11 +181,12 @@ class Bridge:
             return
         while self._late_orders:
             self._apply(self._late_orders.pop(0))
+            self._replies.request_end_of_round()  # for the clients that the order has woken
         if self._clocks.engine() >= self._time.lease and not self._pass_lease_on():
             self._time.lease = FOREVER  # The machine now decides when to resume.
             self._driver.submit(Tick())
+            self._replies.request_end_of_round()  # for the clients that the machine has woken
         self._resume_requests()
-        self._replies.request_end_of_round()  # for the clients that the machine has woken
 
     def _resume_requests(self) -> None:
         if self._postpones:
