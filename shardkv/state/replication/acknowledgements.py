@@ -92,8 +92,13 @@ class Acknowledgements:
         replica = session.replica
         if replica is None or replica.phase is None:
             return
+        shows_its_aof = replica.aof_acked == NO_AOF != aof_offset
         if self._downstream.primary.acknowledged(replica, offset, aof_offset, self._time.now):
             self._syncs.start(replica)
+        if shows_its_aof:
+            for waiter, (_, count, logs) in list(self._waits.items()):
+                if logs >= 0:
+                    self.hasten_fsyncs(waiter, count, logs)
         if replica.copy is not None:
             self._downstream.confirmed(session, Copy(*replica.copy), offset)
         self._downstream.check_min_replicas()

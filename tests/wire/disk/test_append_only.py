@@ -451,6 +451,19 @@ def test_a_waitaof_for_more_replicas_than_have_an_aof_starts_no_fsync(fack: tupl
         assert b"shardkv-fsync" not in stream
 
 
+def test_a_waitaof_starts_its_fsyncs_when_a_new_replica_shows_its_aof() -> None:
+    with Node(**LOGGED) as node, node.client() as replica, node.client() as client:
+        attach(replica, client)
+        client.send_bytes(request("INCR", "n") + request("WAITAOF", 1, 1, 0))
+        stream = b""
+        while b"GETACK" not in stream:
+            stream += replica.socket.recv(4096)
+        replica.send("REPLCONF", "ACK", 1, "FACK", 0)
+        while b"shardkv-fsync" not in stream:
+            stream += replica.socket.recv(4096)
+        assert stream.index(b"GETACK") < stream.index(b"shardkv-fsync")
+
+
 def test_the_clients_of_one_round_ask_the_replicas_for_one_fsync() -> None:
     with Node(**LOGGED) as node, node.client() as replica, node.client() as admin, ExitStack() as stack:
         attach(replica, admin, "FACK", 0)
