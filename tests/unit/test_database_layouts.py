@@ -113,7 +113,7 @@ def test_one_key_in_each_of_many_databases_takes_little_memory(maxmemory: str) -
     assert used_memory(kv) - before < 2**20
 
 
-@pytest.mark.parametrize(("maxmemory", "most"), [("0", 16), ("100mb", 4), ("4mb", 0)])
+@pytest.mark.parametrize(("maxmemory", "most"), [("0", 16), ("1gb", 16), ("100mb", 0)])
 def test_a_limited_number_of_databases_are_dense_while_they_are_busy(maxmemory: str, most: int) -> None:
     config = Config()
     config.assign(Config.databases, 21)

@@ -21,7 +21,8 @@ _MANY_SLOTS: Final = 6000
 #: in a second.
 BUSY_SECONDS: Final = 10.0
 _BUSY_REQUESTS: Final = 500
-#: That holds for at most so many databases, which may take this share (1/n) of ``maxmemory``.
+#: That holds for at most so many databases, and only if all that are in use would fit into this share (1/n) of
+#: ``maxmemory``, so that reads cannot fill a small node.
 _BUSY_MOST: Final = 16
 _BUSY_SHARE: Final = 16
 #: The unused tables that a sparse database may always keep.
@@ -102,8 +103,9 @@ class Databases(list[Database | None]):
             if database.index and database.requests >= least:
                 busy_until[database] = now + BUSY_SECONDS
             database.requests = 0
-        most = min(_BUSY_MOST, maxmemory // (_BUSY_SHARE * DENSE_BYTES)) if maxmemory else _BUSY_MOST
-        self._busy_until = dict(islice(busy_until.items(), most))
+        in_use = sum(bool(database.size) or database in busy_until for database in self.opened) if busy_until else 0
+        has_room = not maxmemory or in_use * DENSE_BYTES * _BUSY_SHARE <= maxmemory
+        self._busy_until = dict(islice(busy_until.items(), _BUSY_MOST)) if has_room else {}
 
     def adapt_layouts(self) -> bool:
         """Make a large or busy database dense, or free what another one does not need. Changes at most one and returns
