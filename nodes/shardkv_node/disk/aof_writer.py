@@ -5,7 +5,7 @@ from __future__ import annotations
 import errno
 import os
 from collections.abc import Callable
-from concurrent.futures import Future, wait
+from concurrent.futures import Future
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -178,7 +178,9 @@ class AofWriter:
         data = b"".join((*self.unwritten, self._take()))
         if may_postpone and policy == EVERYSEC and self._writing is None and flushing.may_block(now):
             self._writing = start_thread(partial(self._write_once, self.descriptor, data))
-            if not wait([self._writing], SLOW_SYNC).done:
+            try:
+                self._writing.exception(SLOW_SYNC)
+            except TimeoutError:
                 self.unwritten, self.state.buffered = [data], len(data)
                 return
         self.append(data, now, self._await_writing())

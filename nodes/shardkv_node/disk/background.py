@@ -1,11 +1,10 @@
 """Runs file operations in threads, so that the event loop does not wait for the disk.
 
-Most are plain threads and not trio's, because code that cannot await must be able to start them and to wait for them.
+Most of them return a future, because code that cannot await must be able to start them and to wait for them.
 """
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable, Generator
 from concurrent.futures import Future
 from contextlib import suppress
@@ -23,7 +22,7 @@ Steps: TypeAlias = Generator[Callable[[], object], None, None]
 
 
 def start_thread(work: Callable[[], T]) -> Future[T]:
-    """Start a function in a thread of its own, or run it now if the system refuses a thread."""
+    """Start a function in an idle thread or else a new one, or run it now if the system refuses a thread."""
     future: Future[T] = Future()
 
     def run() -> None:
@@ -33,7 +32,7 @@ def start_thread(work: Callable[[], T]) -> Future[T]:
             future.set_exception(error)
 
     try:
-        threading.Thread(target=run, name="disk", daemon=True).start()
+        trio.lowlevel.start_thread_soon(run, lambda _: None)
     except RuntimeError:
         run()
     return future
