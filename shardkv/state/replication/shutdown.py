@@ -33,7 +33,7 @@ from .departure import Departure
 from .downstream import Downstream
 
 _FAILED = "ERR Errors trying to SHUTDOWN. Check logs."
-#: A node that has been told to hurry waits at most this many seconds for its last replies.
+#: A node that must hurry waits at most this many seconds for its last replies.
 _HURRIED_SECONDS = 1
 
 
@@ -245,6 +245,8 @@ class Stopping:
 
     def _begin_finishing(self, request: _Request) -> bool:
         self._report_replicas()
+        # A supervisor may soon kill the node, and a slow client must not cost it the only copy of its data on disk.
+        self._is_hurried |= bool(self._config.save) and not (self._config.appendonly or self._readiness.is_replica)
         self._order, self._after_replies = None, replace(request, since=self._time.now)
         if self._finish(request):
             return True

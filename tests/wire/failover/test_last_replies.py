@@ -201,6 +201,18 @@ def test_a_front_does_not_wait_for_a_shard_that_has_exited() -> None:
             assert front.process.wait(60) == 0
 
 
+def test_a_slow_client_does_not_hold_up_a_primarys_only_way_to_save_its_data() -> None:
+    with any_cluster(Patient, 1, 0, save="3600 1") as cluster:
+        (node,) = cluster.primaries
+        with connect(node) as client:
+            client.pipeline([("SET", "precious", 1), ("RPUSH", NEAR, LARGE)])
+            client.send("LPOP", NEAR)
+            assert client.pending(60)
+            node.signal(signal.SIGTERM)
+            assert node.process.wait(60) == 0
+        assert b"precious" in (node.folder / "dump.rdb").read_bytes()
+
+
 def test_a_failed_snapshot_opens_the_ports_again_after_the_last_replies() -> None:
     with any_cluster(Patient, 1, 1) as cluster:
         relay = cluster.replica_of(cluster.primaries[0])
