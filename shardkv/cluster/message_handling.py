@@ -238,9 +238,12 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
         friend = header.sender in core.peers
         if isinstance(message, Meet) or not core.view.me.ip or (friend and not core.bus.address_confirmed):
             learn_own_address(core, event.local_ip)
-        if isinstance(message, Meet) and not known and not must_wait(core, header.sender):
-            _greet(core, event, header)
-            absorb(core, None, message.gossip)
+        if isinstance(message, Meet) and not known:
+            if not must_wait(core, header.sender):
+                _greet(core, event, header)
+                absorb(core, None, message.gossip)
+            elif (handshake := core.handshake_at(header.ip or event.peer_ip, header.bus_port)) is not None:
+                core.remove_nodes([handshake])  # The banned node carries the MEET on.
         news = () if isinstance(message, Ping) and message.briefly else compose(core, header.sender)
         leader, vote = later_leader(core, header), open_vote(core, header.shard_id)
         verdict = distrusts(core, header), None if leader is None else (header.shard_id, leader), vote
@@ -380,8 +383,11 @@ def _identify(core: Core, event: Received, header: Header) -> bool:
                     receive_answer(core, peer, event.message)
             core.remove_nodes([about])
             return False
+        if core.peers[about].pings.has_left_met_shard(header.shard_id):
+            core.remove_nodes([about])
+            return False
         if must_wait(core, header.sender):
-            prolong_handshake(core, core.peers[about], header.sender)
+            prolong_handshake(core, core.peers[about], header)
             return False
         role = header.flags & (MASTER | SLAVE | NOFAILOVER)
         shard = header.shard_id or header.sender

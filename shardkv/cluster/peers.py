@@ -79,7 +79,7 @@ class Pings:
     is_meeting: bool = False
     """Whether this node has sent MEET, and has yet to hear that the peer knows it (``meetings.py``)."""
     met_in_shard: str | None = None
-    """The peer's shard when it answered the last MEET. It is None until then, and while a ban stands in the way."""
+    """The peer's shard when it answered the last MEET. It is None until then, and while this node is banned."""
     banned_until: float = 0.0
     """Until this time the peer bans this node."""
     put_off_at: float = 0.0
@@ -112,6 +112,10 @@ class Pings:
     def record_meet_answer(self, shard: str) -> None:
         """Record that the peer has answered a MEET, as a node of this shard."""
         self.met_in_shard = shard
+
+    def has_left_met_shard(self, shard: str) -> bool:
+        """Whether the peer, which is now in this shard, has answered the MEET from another one. A reset does that."""
+        return self.met_in_shard not in (None, shard)
 
     def end_meeting(self) -> None:
         """Send no further MEET."""

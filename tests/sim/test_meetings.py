@@ -125,6 +125,28 @@ def test_a_meeting_with_a_banned_node_ends_when_that_node_no_longer_answers(clus
 
 
 @pytest.mark.parametrize("hard", [False, True])
+@pytest.mark.parametrize("was_reset", [False, True])
+@pytest.mark.parametrize("pair", [("n4", "n0"), ("n0", "n4")])
+def test_a_reset_cancels_a_meeting_that_waits_for_a_ban(cluster, pair, was_reset, hard):
+    if was_reset:
+        assert cluster.order("n4", ResetNode(hard=False, empty=True)) == OK
+    forget(cluster, "n4")
+    cluster.meet(*pair)
+    cluster.wait(5)
+    assert cluster.order("n4", ResetNode(hard, empty=True)) == OK
+    cluster.wait(2 * BAN)
+    assert (knowing(cluster, "n4"), len(cluster.view("n4").nodes)) == (set(), 1)
+
+
+def test_a_member_shows_no_handshake_while_a_removed_node_waits_for_its_ban(cluster):
+    assert cluster.order("n4", ResetNode(hard=False, empty=True)) == OK
+    forget(cluster, "n4")
+    cluster.meet("n0", "n4")
+    cluster.wait(5)
+    assert not any(node.flags & HANDSHAKE for node in cluster.view("n0").nodes.values())
+
+
+@pytest.mark.parametrize("hard", [False, True])
 def test_a_reset_right_after_a_meeting_holds(strangers, hard):
     strangers.meet("n0", "n1")
     strangers.wait(0.1)

@@ -3,7 +3,7 @@
 A ban spreads by gossip, so a node that was let in during its ban would soon be forgotten again. A MEET therefore waits:
 
 - A node that bans an ID ignores its MEET, and does not finish a handshake with it. That handshake lasts for as long as
-  it gets answers.
+  it gets answers, unless the banned node sends a MEET of its own.
 - The banned node learns of its ban from the answer. It repeats its MEET when no node reports a ban any more. Versions
   before 0.12.0 let it in for a moment, which does not count. nodes.conf records the wait, so it outlasts a restart.
 
@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ..bus.messages import Pong
+from ..bus.messages import Header, Pong
 from ..liveness.gossip import LONGEST_BAN, is_banned, lift_ban, ping
 from ..peers import Peer
 from ..timing import SLOW_ANSWER
@@ -33,11 +33,12 @@ def must_wait(core: Core, node: NodeId) -> bool:
     return is_banned(core, node)
 
 
-def prolong_handshake(core: Core, handshake: Peer, node: NodeId) -> None:
+def prolong_handshake(core: Core, handshake: Peer, header: Header) -> None:
     """A node that must wait for its ban has answered a handshake."""
     if not handshake.pings.put_off_at:
-        core.log("notice", f"CLUSTER MEET waits until the ban of the forgotten node {node} has ended.")
+        core.log("notice", f"CLUSTER MEET waits until the ban of the forgotten node {header.sender} has ended.")
     handshake.pings.put_off(core.now)
+    handshake.pings.record_meet_answer(header.shard_id)
 
 
 def receive_answer(core: Core, peer: Peer, pong: Pong) -> None:
@@ -59,7 +60,7 @@ def receive_answer(core: Core, peer: Peer, pong: Pong) -> None:
         return
     if is_waiting:
         core.set_view(view.but(meeting=view.meeting - {peer.id}))
-    if pong.recognised or pings.met_in_shard not in (None, pong.header.shard_id):  # A reset changes the shard.
+    if pong.recognised or pings.has_left_met_shard(pong.header.shard_id):
         pings.end_meeting()
     elif pings.met_in_shard is None and not is_waiting:
         pings.record_meet_answer(pong.header.shard_id)
