@@ -232,6 +232,11 @@ class Database(SlotTables):
         usage = self.usage
         return usage.count(key_slot(key), key) if isinstance(usage, Frequency) else LFU_START
 
+    def stamp_write(self, key: bytes) -> None:
+        """Count a change as a use of the key, if its lookup has not counted."""
+        if self.usage is not None and not self.usage.counts_reads and key in self.values[slot := key_slot(key)]:
+            self.usage.used(slot, key)
+
     def mark(self, key: bytes, now: int, idle: int | None, frequency: int | None) -> None:
         """Set a key's LFU counter under an LFU policy, otherwise its idle time (all in seconds). None: unknown."""
         slot, usage = key_slot(key), self.usage

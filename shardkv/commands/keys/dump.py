@@ -145,8 +145,8 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
         ctx.db.blessed.add(name)
     if blesses:
         ctx.replicate(*bless_request(name))
-    ctx.db.mark(name, ctx.now // 1000, idle, freq)
     ctx.touch(name, "restore")
+    ctx.db.mark(name, ctx.now // 1000, idle, freq)  # Under LRM, the line above has stamped the key.
     ctx.overwritten(name, old, held)
     return OK
 

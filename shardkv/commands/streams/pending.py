@@ -36,6 +36,8 @@ def xack(ctx: Context, name: bytes, group_name: bytes, *words: bytes) -> int:
         return 0
     count = sum(map(group.forget, [parse_id(word) for word in words]))
     ctx.dirty += count
+    if count:
+        ctx.db.stamp_write(name)
     return count
 
 

@@ -18,7 +18,7 @@ from cpython.ref cimport Py_INCREF
 from libc.string cimport memcmp, memcpy
 
 from ...keyspace.database import Database
-from ...keyspace.key_usage import READ_STAMPS_PAUSED, Modification
+from ...keyspace.key_usage import READ_STAMPS_PAUSED
 from ...keyspace.slots import SLOT_COUNT
 from .borrowed cimport (
     PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyDict_GetItemWithError, PyDict_Next,
@@ -140,9 +140,7 @@ cdef inline int run_handler(FastPath fast_path, CommandEntry cmd, Request *reque
     cdef PyObject *usage = fast_path.usage
     cdef size_t before = fast_path.size
     cdef bint hidden = (
-        usage != NULL and not cmd.writes and not cmd.keyless and (
-            STAMPS_PAUSED[0] or type(<object>usage) is MODIFICATION
-        )
+        usage != NULL and not cmd.writes and not cmd.keyless and (STAMPS_PAUSED[0] or fast_path.stamps_only_writes)
     )
     fast_path.writing = cmd.writes
     if hidden:
@@ -166,7 +164,6 @@ cdef inline bint creates_for_outdated_replica(FastPath fast_path, CommandEntry c
     return outdated_replica(fast_path.context) is not None
 
 
-cdef object MODIFICATION = Modification
 cdef const char *STAMPS_PAUSED = PyByteArray_AS_STRING(<PyObject *>READ_STAMPS_PAUSED)
 
 

@@ -39,6 +39,7 @@ cdef class Keyspace(Output):
     cdef bint full  #: The node is out of memory, and nothing can be evicted.
     cdef bint keeps_keys  #: ``open`` must not evict, because a script, transaction or another command is running.
     cdef PyObject *usage  #: The database's LRU or LFU data, or NULL if it keeps none.
+    cdef bint stamps_only_writes  #: The policy is LRM.
     cdef long long recent_stamp  #: The LRU stamp of a key that is used now; 0 if Python stamps it.
     cdef list copies  #: A ring that keeps the latest copies of embedded values alive for handlers.
     cdef unsigned char next_copy
@@ -94,20 +95,27 @@ cdef inline bint is_locked(Keyspace keys, Request *request) except -1:
     return len(keys.locked) and <object>request.key in keys.locked
 
 
-cdef inline int record_access(Keyspace keys, Request *request) except -1:
-    """Record an access."""
+cdef inline int record_lookup(Keyspace keys, Request *request) except -1:
+    """Record an access that changes nothing."""
     if PyList_CheckExact(keys.access):
         list_set(keys.access, request.slot, keys.clock)
     else:
         (<object>keys.access)[request.slot] = <object>keys.clock
-    if keys.usage != NULL:
+    if keys.usage != NULL and not keys.stamps_only_writes:
+        keys.stamp_key(request)
+
+
+cdef inline int record_access(Keyspace keys, Request *request) except -1:
+    """Record an access. In a write command it counts as a change."""
+    record_lookup(keys, request)
+    if keys.usage != NULL and keys.stamps_only_writes:
         keys.stamp_key(request)
 
 
 cdef inline int count_hit(Keyspace keys, Request *request) except -1:
     """Count a keyspace hit, and record the access."""
     keys.hits += 1
-    record_access(keys, request)
+    record_lookup(keys, request)
     return DONE
 
 

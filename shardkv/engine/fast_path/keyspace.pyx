@@ -17,7 +17,7 @@ from .borrowed cimport PyBytes_CheckExact, PyList_CheckExact, Py_None
 
 from ...keyspace.blessings import Blessings
 from ...keyspace.database import Database
-from ...keyspace.key_usage import Recency
+from ...keyspace.key_usage import Modification, Recency
 from ...keyspace.lazy_free import SMALL
 from ...keyspace.slot_tables import NO_SLOTS, UNMAPPED_MOST
 from ...keyspace.table.compact_pure import STAMP_MAX
@@ -127,6 +127,7 @@ cdef class Keyspace(Output):
         self.now = field_int(db, NOW)
         self.filled = field_int(db, FILLED)
         self.usage = field_get(db, USAGE)
+        self.stamps_only_writes = self.usage != Py_None and type(<object>self.usage) is Modification
         if self.usage == Py_None:
             self.usage = NULL
         elif isinstance(<object>self.usage, Recency) and not (<object>self.usage).stale:

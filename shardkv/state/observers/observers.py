@@ -43,8 +43,8 @@ class Observers:
         """Report a changed key. Blocked clients are retried only if ``wakes``."""
         if database.feed.prefixes:
             database.feed.changed(database.index, key)
-        if database.usage is not None and not database.usage.counts_reads and key in database.values[key_slot(key)]:
-            database.usage.used(key_slot(key), key)
+        if database.usage is not None:
+            database.stamp_write(key)
         if self.migration is not None:
             self.migration(database, key)
         if key in self.observed.counts:

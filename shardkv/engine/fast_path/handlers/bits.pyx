@@ -7,7 +7,7 @@ from libc.string cimport memcpy, memset
 from ....values.kernels cimport popcount
 from ..borrowed cimport PyByteArray_AS_STRING, PyLong_CheckExact, Py_XDECREF
 from ..core cimport FastPath
-from ..keyspace cimport count_miss, record_access
+from ..keyspace cimport count_miss, record_access, record_lookup
 from ..output cimport FALLBACK, add_reply_integer
 from ..requests cimport Request, Word, clear_requests, is_word, parse_integer, word
 from .string_ranges cimport STRING_MOST, view_string
@@ -160,7 +160,7 @@ cdef int combine(FastPath fast_path, Request *request, char operation, Request *
             fast_path.misses += 1
         else:
             fast_path.hits += 1
-            record_access(fast_path, &keys[i])
+            record_lookup(fast_path, &keys[i])
     fast_path.put(&keys[0], result)
     record_access(fast_path, &keys[0])
     fast_path.add_dirty(1)

@@ -26,7 +26,7 @@ from ....values.sets import SetValue
 from ....values.timed_sets import TimedSet
 from ....values.zsets import ZSetValue
 from ..borrowed cimport type_of
-from ..keyspace cimport count_hit, first_key, record_access
+from ..keyspace cimport count_hit, first_key, record_lookup
 from ..output cimport DONE, FALLBACK, add_reply_integer, add_reply_number
 from ..requests cimport parse_integer, word
 
@@ -113,7 +113,7 @@ cdef int record_changes(FastPath fast_path, Request *request, OpenCollection *op
     """Record that a request has changed this many elements, and propagate it verbatim. Delete the key if it is
     empty."""
     if not changes:
-        return record_access(fast_path, request)
+        return record_lookup(fast_path, request)
     end_edit(fast_path, request, opened)
     fast_path.record_write(request, changes)
     return 0 if count_of(opened) else fast_path.remove(request)

@@ -16,7 +16,7 @@ from .elements cimport (
     ElementText, OpenCollection, add_reply_random, add_reply_rows, are_distinct, as_text, count_of, create_collection,
     encode, end_edit, find_key, insert_words, is_large, open_collection, open_to_edit, remove_keys,
 )
-from ..keyspace cimport count_hit, count_miss, record_access
+from ..keyspace cimport count_hit, count_miss, record_access, record_lookup
 from .long_calls cimport begin_call, end_call
 from ..output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from ..requests cimport Request, Word, parse_integer, word
@@ -281,7 +281,7 @@ cdef int himport_set(FastPath fast_path, Request *request) except -1:
 cdef int hsetnx(FastPath fast_path, Request *request) except -1:
     cdef Found found = find_field(fast_path, request, NULL)
     if found == PRESENT:
-        record_access(fast_path, request)
+        record_lookup(fast_path, request)
         return add_reply_integer(fast_path, 0)
     if found == UNKNOWN or not set_field(fast_path, request, request.word[3]):
         return FALLBACK

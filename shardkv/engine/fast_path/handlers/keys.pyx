@@ -19,7 +19,7 @@ from ....values.fields cimport (
 from ....values.stored import type_name
 from ...cluster.migration.restore_asking import ordinary_value
 from ..core cimport FastPath
-from ..keyspace cimport KEYS_MAX, is_reported, record_access, table_at
+from ..keyspace cimport KEYS_MAX, is_reported, record_access, record_lookup, table_at
 from .many_keys cimport drop_keys, make_keys, seek_keys
 from ..output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_number
 from ..requests cimport Request, Word, clear_requests, is_word, new_request, parse_integer, word, write_digits
@@ -201,10 +201,11 @@ cdef int pexpireat(FastPath fast_path, Request *request) except -1:
 
 
 cdef int persist(FastPath fast_path, Request *request) except -1:
-    if request.value != NULL:
-        record_access(fast_path, request)
     if not request.has_expiry:
+        if request.value != NULL:
+            record_lookup(fast_path, request)
         return add_reply_integer(fast_path, 0)
+    record_access(fast_path, request)
     fast_path.persist(request)
     fast_path.add_dirty(1)
     fast_path.propagate(request.start, request.end - request.start)

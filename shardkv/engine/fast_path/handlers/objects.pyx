@@ -4,7 +4,7 @@ from ....keyspace.table.compact cimport outline_value
 from ....values.stored import encoding
 from ..borrowed cimport PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_CheckExact, Py_XDECREF
 from ..core cimport FastPath
-from ..keyspace cimport record_access
+from ..keyspace cimport record_access, record_lookup
 from ..output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil
 from ..requests cimport Request, is_word, new_request
 
@@ -94,7 +94,7 @@ cdef int copy(FastPath fast_path, Request *request) except -1:
     if request.count != 3 + replace or not duplicate(fast_path, request, replace):
         return FALLBACK
     fast_path.hits += 1
-    record_access(fast_path, request)
+    record_lookup(fast_path, request)
     return add_reply_integer(fast_path, 1)
 
 

@@ -13,7 +13,7 @@ from .elements cimport (
     OpenCollection, add_reply_random, add_reply_rows, are_distinct, as_text, count_of, create_collection, delete_key,
     draw_key, end_edit, find_key, insert_words, is_large, open_collection, open_to_edit, record_changes, remove_keys,
 )
-from ..keyspace cimport count_hit, count_miss, record_access
+from ..keyspace cimport count_hit, count_miss, record_access, record_lookup
 from .long_calls cimport begin_call, end_call
 from ..output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from ..requests cimport Request, Word, word
@@ -187,7 +187,10 @@ cdef int move(FastPath fast_path, Request *request, Request *other, Word *member
         end_edit(fast_path, other, &target)
         delete_key(&source, member)
     record_changes(fast_path, request, &source, changes)
-    record_access(fast_path, other)
+    if changes:
+        record_access(fast_path, other)
+    else:
+        record_lookup(fast_path, other)
     return add_reply_integer(fast_path, found)
 
 

@@ -7,7 +7,7 @@ from libc.string cimport memcmp
 from ....keyspace.table.compact cimport AS_OBJECT, AS_TEXT, EMBEDDED_MAX, Entry, integer_of, value_of, value_size_of
 from ..borrowed cimport PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, Py_XDECREF
 from ..core cimport FastPath
-from ..keyspace cimport KEYS_MAX, count_hit, count_miss, record_access
+from ..keyspace cimport KEYS_MAX, count_hit, count_miss, record_access, record_lookup
 from .many_keys cimport drop_keys, make_keys, seek_keys
 from ..output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from ..requests cimport Request, Word, clear_requests, is_word, parse_integer, word, write_digits
@@ -192,7 +192,7 @@ cdef int set_(FastPath fast_path, Request *request) except -1:
     if compares:
         count_hit(fast_path, request)
     if (compares and not meets_condition(request, &request.word[3])) or (if_missing and request.value != NULL):
-        record_access(fast_path, request)
+        record_lookup(fast_path, request)
         return add_reply_nil(fast_path)
     if if_exists and request.value == NULL:
         return add_reply_nil(fast_path)
@@ -249,7 +249,7 @@ cdef int psetex(FastPath fast_path, Request *request) except -1:
 
 cdef int setnx(FastPath fast_path, Request *request) except -1:
     if request.value != NULL:
-        record_access(fast_path, request)
+        record_lookup(fast_path, request)
         return add_reply_integer(fast_path, 0)
     put_text(fast_path, request, &request.word[2], 0)
     fast_path.record_write(request, 1)
@@ -346,7 +346,7 @@ cdef int delex(FastPath fast_path, Request *request) except -1:
     if not is_comparison(&request.word[2]):
         return FALLBACK
     fast_path.hits += 1
-    record_access(fast_path, request)
+    record_lookup(fast_path, request)
     if not meets_condition(request, &request.word[2]):
         return add_reply_integer(fast_path, 0)
     fast_path.remove(request)
