@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from ...keyspace.database import Database
-from ...keyspace.slots import key_slot
 from .blocking import BlockedClients
 from .interests import Interest, Interests
 from .monitors import Monitors
