@@ -355,6 +355,7 @@ class Replication:
         self.sync_refusal, self.is_resync_ordered = "", False
         if self.feed_in is not None:
             self.feed_in.restart()
+            self.feed_in.fsynced = self.downstream.transport.aof_offset()  # WAITAOF must learn that there is an AOF.
         if self._sharding.cluster is not None:
             self._sharding.cluster.copy_changed()
         self.announce_copy()

@@ -173,6 +173,27 @@ def test_protocol_garbage_in_the_stream_ends_the_link_and_keeps_the_data() -> No
         client.must("REPLICAOF", "NO", "ONE")
 
 
+def test_a_replica_names_its_aof_in_its_first_answer_to_getack() -> None:
+    """Until then, WAITAOF on its primary starts no fsync."""
+    answers: queue.Queue[bytes] = queue.Queue()
+
+    def say(sock: socket.socket, number: int) -> None:
+        greet(sock)
+        sock.sendall(FULL + sized(SNAPSHOT))
+        answer = b""
+        while b"ACK" not in answer:
+            answer += sock.recv(4096)
+        sock.sendall(pack_request((b"SET", b"a", b"1")) + pack_request((b"REPLCONF", b"GETACK", b"*")))
+        while b"\r\n1027\r\n" not in answer:
+            answer += sock.recv(4096)
+        answers.put(answer.partition(b"\r\n1027\r\n")[2])
+        until_closed(sock)
+
+    with FakePrimary(say) as fake, Node(**OPTIONS | {"appendonly": "yes"}) as node, node.client() as client:
+        client.must("REPLICAOF", "127.0.0.1", fake.port)
+        assert answers.get(timeout=60).startswith(b"$4\r\nFACK")
+
+
 def test_a_snapshot_that_arrives_with_the_promotion_is_not_loaded_after_it() -> None:
     links: queue.Queue[socket.socket] = queue.Queue()
 
