@@ -246,7 +246,8 @@ class Stopping:
     def _begin_finishing(self, request: _Request) -> bool:
         self._report_replicas()
         # A supervisor may soon kill the node, and a slow client must not cost it the only copy of its data on disk.
-        self._is_hurried |= bool(self._config.save) and not (self._config.appendonly or self._readiness.is_replica)
+        saves = bool(self._config.save) if request.save is None else request.save
+        self._is_hurried |= saves and not (self._config.appendonly or self._readiness.is_replica)
         self._order, self._after_replies = None, replace(request, since=self._time.now)
         if self._finish(request):
             return True

@@ -201,9 +201,11 @@ def test_a_front_does_not_wait_for_a_shard_that_has_exited() -> None:
             assert front.process.wait(60) == 0
 
 
-def test_a_slow_client_does_not_hold_up_a_primarys_only_way_to_save_its_data() -> None:
-    with any_cluster(Patient, 1, 0, save="3600 1") as cluster:
+@pytest.mark.parametrize("option", [("save", "3600 1"), ("shutdown-on-sigterm", "save")])
+def test_a_slow_client_does_not_hold_up_a_primarys_only_way_to_save_its_data(option) -> None:
+    with any_cluster(Patient, 1, 0) as cluster:
         (node,) = cluster.primaries
+        ask(node, "CONFIG", "SET", *option)
         with connect(node) as client:
             client.pipeline([("SET", "precious", 1), ("RPUSH", NEAR, LARGE)])
             client.send("LPOP", NEAR)
