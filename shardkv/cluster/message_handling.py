@@ -383,7 +383,7 @@ def _identify(core: Core, event: Received, header: Header) -> bool:
                     receive_answer(core, peer, event.message)
             core.remove_nodes([about])
             return False
-        if core.peers[about].pings.has_left_met_shard(header.shard_id):
+        if isinstance(event.message, Pong) and core.peers[about].pings.shows_reset(event.message):
             core.remove_nodes([about])
             return False
         if must_wait(core, header.sender):

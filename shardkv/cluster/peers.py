@@ -113,9 +113,9 @@ class Pings:
         """Record that the peer has answered a MEET, as a node of this shard."""
         self.met_in_shard = shard
 
-    def has_left_met_shard(self, shard: str) -> bool:
-        """Whether the peer, which is now in this shard, has answered the MEET from another one. A reset does that."""
-        return self.met_in_shard not in (None, shard)
+    def shows_reset(self, pong: Pong) -> bool:
+        """Whether the peer was reset after it had answered the MEET. It is then in another shard, and knows no node."""
+        return not pong.recognised and self.met_in_shard not in (None, pong.header.shard_id)
 
     def end_meeting(self) -> None:
         """Send no further MEET."""

@@ -6,7 +6,7 @@ import pytest
 from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster import message_handling
-from shardkv.cluster.orders import AddSlots, ForgetNode, ResetNode
+from shardkv.cluster.orders import AddSlots, ForgetNode, Replicate, ResetNode
 from shardkv.cluster.topology import nodesconf
 from shardkv.cluster.topology.nodes import HANDSHAKE
 from shardkv.resp.replies import OK
@@ -136,6 +136,27 @@ def test_a_reset_cancels_a_meeting_that_waits_for_a_ban(cluster, pair, was_reset
     assert cluster.order("n4", ResetNode(hard, empty=True)) == OK
     cluster.wait(2 * BAN)
     assert (knowing(cluster, "n4"), len(cluster.view("n4").nodes)) == (set(), 1)
+
+
+def test_a_meeting_right_after_that_reset_holds(cluster):
+    forget(cluster, "n4")
+    cluster.meet("n0", "n4")
+    cluster.wait(5)
+    assert cluster.order("n4", ResetNode(hard=True, empty=True)) == OK
+    cluster.meet("n0", "n4")
+    await_return(cluster, "n4", 15)
+
+
+def test_a_meeting_goes_on_if_the_banned_node_becomes_a_replica(strangers):
+    strangers.order("n0", AddSlots(((0, 16383),)))
+    strangers.meet("n0", "n1")
+    strangers.meet("n0", "n2")
+    await_return(strangers, "n2", 15)
+    forget(strangers, "n2")
+    strangers.meet("n0", "n2")
+    strangers.wait(5)
+    assert strangers.order("n2", Replicate(strangers.id("n0"), empty=True)) == OK
+    await_return(strangers, "n2", BAN + 10)
 
 
 def test_a_member_shows_no_handshake_while_a_removed_node_waits_for_its_ban(cluster):

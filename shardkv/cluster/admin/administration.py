@@ -86,10 +86,10 @@ def _meet(core: Core, order: MeetNode) -> Reply:
         ip = ""
     if not ip or not 0 < order.port < 65536 or not 0 < order.bus_port < 65536:
         raise ReplyError(f"ERR Invalid node address specified: {order.ip}:{order.port}")
-    if core.handshake_at(ip, order.bus_port) is None:
-        node = Node(core.new_id(), ip=ip, port=order.port, bus_port=order.bus_port, flags=HANDSHAKE)
-        core.admit([node])
-        core.peers[node.id].pings.start_meeting()
+    if (handshake := core.handshake_at(ip, order.bus_port)) is None:
+        handshake = core.new_id()
+        core.admit([Node(handshake, ip=ip, port=order.port, bus_port=order.bus_port, flags=HANDSHAKE)])
+    core.peers[handshake].pings.start_meeting()
     return OK
 
 

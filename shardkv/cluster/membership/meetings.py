@@ -60,7 +60,7 @@ def receive_answer(core: Core, peer: Peer, pong: Pong) -> None:
         return
     if is_waiting:
         core.set_view(view.but(meeting=view.meeting - {peer.id}))
-    if pong.recognised or pings.has_left_met_shard(pong.header.shard_id):
+    if pong.recognised or pings.shows_reset(pong):
         pings.end_meeting()
     elif pings.met_in_shard is None and not is_waiting:
         pings.record_meet_answer(pong.header.shard_id)
