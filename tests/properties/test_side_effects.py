@@ -23,6 +23,29 @@ def test_both_paths_have_the_same_side_effects(policy, wrapper):
 
 
 @pytest.mark.parametrize("client", [EngineClient, FastPathClient])
+@pytest.mark.parametrize(
+    ("words", "is_change"),
+    [
+        ("XREADGROUP GROUP g c NOACK STREAMS jobs >", True),
+        ("XREADGROUP GROUP g c STREAMS jobs 0", True),
+        ("XCLAIM jobs g c 0 1 JUSTID", True),
+        ("XAUTOCLAIM jobs g c 0 0", True),
+        ("XACK jobs g 1", True),
+        ("XACK jobs g 2", False),
+        ("XRANGE jobs - +", False),
+    ],
+)
+def test_under_lrm_a_change_of_a_group_counts_as_a_write_of_its_stream(client, words, is_change):
+    kv = client()
+    kv("CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lrm")
+    kv.pipeline(["XADD", "jobs", 1, "a", 1], ["XADD", "jobs", 2, "a", 1], ["XGROUP", "CREATE", "jobs", "g", 0])
+    kv.pipeline(["XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", "jobs", ">"])
+    kv.wait(100_000)
+    kv.pipeline(words.split())
+    assert (kv("OBJECT", "IDLETIME", "jobs") < 50) == is_change
+
+
+@pytest.mark.parametrize("client", [EngineClient, FastPathClient])
 @pytest.mark.parametrize("write", [("APPEND", "log", "x"), ("SETRANGE", "log", 0, "y"), ("SETBIT", "log", 0, 1)])
 def test_a_large_string_keeps_its_frequency_when_it_is_read_and_then_changed(client, write):
     kv = client()

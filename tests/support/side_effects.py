@@ -20,7 +20,7 @@ _FURTHER = """
 SET s v NX | SET s v XX | SET s v XX GET | SET s v NX GET | SET s v IFEQ w | SET s v PXAT 1 | MSETEX 1 s v NX
 MSETEX 1 s v XX | RENAME s s2 | RENAMENX s s2 | RENAME s s | COPY s s2 | COPY s s2 REPLACE | RESTORE s 0 <DUMP>
 RESTORE s 0 <DUMP> REPLACE | EXPIRE s 100 | EXPIRE s 100 XX | PEXPIREAT s 4000000000000 | LMOVE l l LEFT RIGHT
-SET s v IFNE w | DELEX s IFEQ w | DELEX s IFNE w | SET s v IFNE w EX 100 | SET s v NX EX 100
+SET s v IFNE w | DELEX s IFEQ w | DELEX s IFNE w | SET s v IFNE w EX 100 | SET s v NX EX 100 | LTRIM l 0 -1
 APPEND s v | SETRANGE s 1 v | SUNIONSTORE e2 e | ZUNIONSTORE z2 1 z | SORT l ALPHA STORE l2 | BITOP NOT s2 s
 """
 #: These wait if their keys are missing, act on a connection or a database, or are for debugging.

@@ -13,7 +13,7 @@ from ...resp.numbers import parse_int_or
 from ...state.context import Context
 from ...values.streams.groups import NO_CONSUMER, Consumer, Delivery, Group
 from ...values.streams.ids import format_id
-from .ids import group_of, notice, parse_id, parse_start, propagate_only
+from .ids import count_changes, group_of, notice, parse_id, parse_start, propagate_only
 
 _UPDATE: Final = key("key", KeyUse.RW | KeyUse.UPDATE)
 _DELETE: Final = key("key", KeyUse.RW | KeyUse.DELETE)
@@ -181,10 +181,10 @@ def xclaim(ctx: Context, words: list[bytes]) -> list[Any]:
             claimed.append(format_id(id) if options.just_ids else [format_id(id), entry])
         replicate_claim(ctx, name, group_name, group, word, delivery)
         moved = False  # each propagated claim includes the last ID
-        ctx.dirty += 1
+        count_changes(ctx, name)
     if moved:
         replicate_position(ctx, name, group_name, group)
-        ctx.dirty += 1
+        count_changes(ctx, name)
     return claimed
 
 
@@ -248,7 +248,7 @@ def xautoclaim(ctx: Context, words: list[bytes]) -> list[Any]:
             entry = entries.get(id)
             if entry is None:
                 replicate_claim(ctx, name, group_name, group, format_id(id), delivery)
-                ctx.dirty += 1
+                count_changes(ctx, name)
                 group.forget(id)
                 deleted.append(format_id(id))
             elif not delivery.is_idle(least_idle, ctx.now):
@@ -261,7 +261,7 @@ def xautoclaim(ctx: Context, words: list[bytes]) -> list[Any]:
                 consumer.active = ctx.now
                 claimed.append(format_id(id) if just_ids else [format_id(id), entry])
                 replicate_claim(ctx, name, group_name, group, format_id(id), delivery)
-                ctx.dirty += 1
+                count_changes(ctx, name)
             left -= 1
             if not left:
                 break

@@ -11,7 +11,7 @@ from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int_or
 from ...state.context import Context
 from ...values.streams.references import References, delete_entry
-from .ids import find_stream, parse_id, read_stream
+from .ids import count_changes, find_stream, parse_id, read_stream
 from .trimming import CHOICES, REFERENCES
 
 #: ``IDS numids id [id ...]``
@@ -72,7 +72,7 @@ def xdelex(ctx: Context, words: list[bytes]) -> list[int]:
     if deleted:
         ctx.touch(name, "xdel", deleted)
     elif references is References.DELREF:
-        ctx.dirty += 1  # an already deleted entry may still have had references
+        count_changes(ctx, name)  # an already deleted entry may still have had references
     return replies
 
 
@@ -105,7 +105,7 @@ def xackdel(ctx: Context, words: list[bytes]) -> list[int]:
         if not group.forget(id):
             replies.append(_NO_SUCH)
             continue
-        ctx.dirty += 1
+        count_changes(ctx, name)
         gone = delete_entry(held, id, references)
         deleted += bool(gone)
         replies.append(_STAYS if gone is None else _DELETED)

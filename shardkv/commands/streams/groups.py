@@ -128,7 +128,6 @@ def xgroup_setid(ctx: Context, words: list[bytes]) -> Simple:
         raise wrong_subcommand(words)
     group.last_id = held.last_id if words[4] == b"$" else parse_id(words[4], strict=False)
     group.entries_read = min(entries_read, held.entries_added)  # cannot exceed the entries added
-    ctx.db.stamp_write(name)
     notice(ctx, name, "xgroup-setid")
     return OK
 

@@ -13,6 +13,7 @@ from ...values.streams import StreamValue
 from ...values.streams.groups import Consumer, Group
 from ...values.streams.ids import format_id
 from .claims import replicate_claim
+from .ids import count_changes
 from .reply_limit import Entry, ReplyLimit
 
 #: The most entries that are looked up at once.
@@ -57,7 +58,7 @@ def claim_idle(
         group.move(id, delivery, consumer)
         consumer.active = ctx.now
         replicate_claim(ctx, name, group_name, group, shown, delivery)
-        ctx.dirty += 1
+        count_changes(ctx, name)
     group.put_back(taken)
     return claimed
 

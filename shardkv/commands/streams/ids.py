@@ -91,9 +91,16 @@ def read_stream(ctx: Context, name: bytes) -> StreamValue | None:
     return ctx.read(name, StreamValue)
 
 
+def count_changes(ctx: Context, name: bytes, changes: int = 1) -> None:
+    """Record changes to a stream's groups or counters that have no keyspace event."""
+    ctx.dirty += changes
+    if changes:
+        ctx.db.stamp_write(name)
+
+
 def notice(ctx: Context, name: bytes, event: str, changes: int = 1) -> None:
     """Record a change to groups or counters. As in Redis, it sends a notification but skips WATCH and tracking."""
-    ctx.dirty += changes
+    count_changes(ctx, name, changes)
     if ctx.observers.interests.observed:
         ctx.observers.notice(ctx.db, name, event)
 

@@ -13,7 +13,7 @@ from ...resp.replies import NullArray
 from ...state.context import Context
 from ...values.streams.groups import NO_CONSUMER, Group
 from ...values.streams.ids import format_id
-from .ids import group_of, parse_end, parse_id, parse_start, read_stream
+from .ids import count_changes, group_of, parse_end, parse_id, parse_start, read_stream
 
 _UPDATE: Final = key("key", KeyUse.RW | KeyUse.UPDATE)
 
@@ -35,9 +35,7 @@ def xack(ctx: Context, name: bytes, group_name: bytes, *words: bytes) -> int:
     if group is None:
         return 0
     count = sum(map(group.forget, [parse_id(word) for word in words]))
-    ctx.dirty += count
-    if count:
-        ctx.db.stamp_write(name)
+    count_changes(ctx, name, count)
     return count
 
 

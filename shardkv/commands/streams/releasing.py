@@ -15,7 +15,7 @@ from ...values.streams.groups import MAX_DELIVERIES
 from ...values.streams.producers import DEFAULT_LIMITS
 from .deleting import IDS
 from .idempotence import own_producers
-from .ids import group_of, parse_id
+from .ids import count_changes, group_of, parse_id
 
 #: What each mode adds to the delivery count.
 _MODES: Final = {b"SILENT": -1, b"FAIL": 0, b"FATAL": MAX_DELIVERIES}
@@ -54,7 +54,7 @@ def xnack(ctx: Context, words: list[bytes]) -> int:
             group.release(id, min(max(count, 0), MAX_DELIVERIES) if retries is None else retries)
             released += 1
     if released:
-        ctx.dirty += released
+        count_changes(ctx, name, released)
         ctx.db.note_extended(name)
         if (ctx.config.stream_idmp_duration, ctx.config.stream_idmp_maxsize) != DEFAULT_LIMITS:
             own_producers(ctx, name, held)  # the RDB type that has released entries also stores these limits

@@ -105,11 +105,16 @@ cdef inline int record_lookup(Keyspace keys, Request *request) except -1:
         keys.stamp_key(request)
 
 
+cdef inline int stamp_write(Keyspace keys, Request *request) except -1:
+    """Count a change as a use of the key, if its lookup has not counted."""
+    if keys.usage != NULL and keys.stamps_only_writes:
+        keys.stamp_key(request)
+
+
 cdef inline int record_access(Keyspace keys, Request *request) except -1:
     """Record an access. In a write command it counts as a change."""
     record_lookup(keys, request)
-    if keys.usage != NULL and keys.stamps_only_writes:
-        keys.stamp_key(request)
+    stamp_write(keys, request)
 
 
 cdef inline int count_hit(Keyspace keys, Request *request) except -1:

@@ -14,7 +14,7 @@ from .elements cimport (
     ELEMENTS_MOST, ElementText, OpenCollection, add_reply_element, count_of, create_collection, encode, end_edit,
     insert_words, is_large, open_collection, open_to_edit, read_element_text, record_changes,
 )
-from ..keyspace cimport count_hit, count_miss, record_access
+from ..keyspace cimport count_hit, count_miss, record_access, stamp_write
 from .long_calls cimport begin_call, end_call
 from ..output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from ..requests cimport Request, Word, is_word, parse_integer
@@ -341,6 +341,7 @@ cdef int ltrim(FastPath fast_path, Request *request) except -1:
         drop(&opened, start, True)
         drop(&opened, size - end, False)
         shrink(fast_path, request, &opened)
+        stamp_write(fast_path, request)  # As in Redis, LTRIM counts even if it removes nothing.
         record_changes(fast_path, request, &opened, size - end + start)
     return add_reply(fast_path, b"+OK\r\n", 5)
 

@@ -29,7 +29,7 @@ from ...borrowed cimport (
     Py_None, Py_XDECREF, type_of,
 )
 from ...core cimport FastPath
-from ...keyspace cimport count_hit, record_access
+from ...keyspace cimport count_hit, record_lookup, stamp_write
 from ..long_calls cimport begin_call, end_call
 from ...output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from ...requests cimport Request, Word, is_word, parse_integer, write_digits
@@ -151,6 +151,7 @@ cdef int read_group(FastPath fast_path, Request *request, ReadOptions *reading) 
             fast_path.size = before
             return FALLBACK
         fast_path.add_dirty(1)
+        stamp_write(fast_path, request)
     elif reading.waits or consumer == NULL:
         return FALLBACK
     else:
@@ -227,6 +228,8 @@ cdef int add_reply_history(
             read_id(<PyObject *>each, &raw_id)
             effects.append(claim_words(reading.key, reading.group, group, format_id(raw_id), delivery))
     fast_path.add_dirty(len(present))
+    if present:
+        stamp_write(fast_path, request)
     if effects:
         propagate_effects(fast_path, request, effects)
     return True

@@ -60,7 +60,7 @@ cdef inline long note_changes(FastPath fast_path, Request *request, long count) 
     if count:
         fast_path.record_write(request, count)
     else:
-        record_access(fast_path, request)
+        record_lookup(fast_path, request)
     return count
 
 
