@@ -60,6 +60,14 @@ def test_a_forced_successor_shares_only_the_slots_that_it_takes_back():
     SmallLife(456715049).live()
 
 
+def test_only_a_forced_successor_lacks_the_keys_that_had_arrived():
+    SmallLife(266615485).live()
+
+
+def test_an_older_primary_that_deposes_its_successor_undoes_only_that_nodes_writes():
+    MixedLife(266615060).live()
+
+
 def test_a_primary_gets_no_lease_for_the_shard_that_it_led_on_its_older_disk():
     SmallLife(456715211).live()
 

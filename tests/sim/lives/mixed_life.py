@@ -46,6 +46,15 @@ class MixedWorld(LivingWorld):
         if winner != host.name and self.has_older_electors(host.name):
             self.excused.add(reply.operation.value)
 
+    def _handle(self, host, event):
+        """An older primary can depose its successor (docs/older-releases.md), whose writes are then lost."""
+        was_primary = host.machine.view.me.is_primary
+        super()._handle(host, event)
+        moment, winner = self._elected_at.get(self.shard_of(host.name), (0.0, ""))
+        for name in self.older if was_primary and winner == host.name else ():
+            if name in self.up() and self.id(name) == host.machine.view.me.primary:
+                self._excuse_what_it_lacks(name, during=(moment, self.now))
+
     def upgrade(self, name):
         self.note_fault("upgrade", name)
         self.crash(name)

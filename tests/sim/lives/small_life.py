@@ -60,13 +60,13 @@ class SmallLife(Life):
     def _recover(self):
         self._await_health()
         self._check_writes()
-        self.world.has_forced_past_a_handover, self.world.taken_back = False, 0
+        self.world.forced_past_a_handover, self.world.taken_back = set(), 0
         if not self.world.shape.quorum:
             self.operator.delete_leftovers()
 
     def _troubles(self):
         yield from self.files.repair()
-        if self.world.has_forced_past_a_handover:
+        if self.world.forced_past_a_handover:
             self.operator.assign_free_slots()
         yield from super()._troubles()
 

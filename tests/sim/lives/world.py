@@ -89,7 +89,7 @@ class LivingWorld(MigratingWorld):
         self.faults = Counter()  #: by kind
         self.excused = set()  #: the acknowledged writes that the default durability may lose
         self.dissolved = set()  #: the shards whose last primary has left them, because it had no slots
-        self.has_forced_past_a_handover = False
+        self.forced_past_a_handover = set()  #: these successors may lack the keys of slots that had arrived
         self.taken_back = 0  #: the slots that a forced successor and their new owner may both serve
         self.on_milestone = lambda name: None  #: called when a node's slots, role, vote or copy have changed
         self.no_stream_until = defaultdict(float)  #: by node, until when it can neither replicate nor be replicated
@@ -201,7 +201,7 @@ class LivingWorld(MigratingWorld):
     def _answers_nil(self, name, key):
         host = self.hosts[name]
         is_served = route(host.routed, host.settings, [key], [b"key"], RequestTraits(readonly=True), bool) is None
-        return is_served and not self.values(name, key)
+        return is_served and not self.values(name, key) and name not in self.forced_past_a_handover
 
     def _keys_of(self, slots):
         return slots_of(slots & (1 << len(self.keys)) - 1)
@@ -380,7 +380,7 @@ class LivingWorld(MigratingWorld):
             self._elected_at[me.shard_id] = self.now, host.name
             self._renewed_for[me.shard_id] = vote_seconds
             if is_forced and core.data.offset < self._fence_of(before.primary):
-                self.has_forced_past_a_handover = True
+                self.forced_past_a_handover.add(host.name)
                 self._excuse_slots_taken_back(host.name)
             self._excuse_what_it_lacks(host.name)
         has_left = me.shard_id != before.shard_id and before.is_primary and me.is_replica
