@@ -33,7 +33,7 @@ sends requests on it, and replies return on the same link.
     Replicate from this node until the next ``Follow``, but accept no full sync from it.
 ``PauseWrites``
     Pause client writes (reads continue) for at most ``seconds``, and report the final offset with ``Progress``.
-    0 ends the pause.
+    Another one prolongs the pause, and 0 ends it.
 ``DropSlots``
     Delete any local keys of these slots. Their new owners have received them.
 ``CountKeys``

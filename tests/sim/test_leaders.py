@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from shardkv.cluster.admin.describe import shards_reply
-from shardkv.cluster.bus.messages import UNCONFIRMED, Ping, Receipt, SyncAck
+from shardkv.cluster.bus.messages import UNCONFIRMED, AuthRequest, Ping, Receipt, SyncAck
 from shardkv.cluster.events import Received
 from shardkv.cluster.failover import comparison
 from shardkv.cluster.orders import BumpEpoch, Failover, ForgetNode, GiveSlots, Replicate
@@ -328,6 +328,21 @@ def test_of_two_manual_failovers_at_once_only_one_is_served(seed):
         world.wait(0.2)
         assert sum("election won" in line for host in world.hosts.values() for line in host.logs) <= 1
         world.until(world.writer, 10, "one node serves")
+
+
+@pytest.mark.parametrize("interval", [2, 5.2])
+@pytest.mark.parametrize("wins", [True, False])
+def test_a_primary_stays_paused_for_as_long_as_a_repeated_manual_failover_can_win(seed, interval, wins):
+    world = one_shard(seed)
+    world.drop(AuthRequest)
+    world.order("n1", Failover())
+    world.wait(interval)
+    world.order("n1", Failover())
+    world.wait(4.3)
+    assert world.writer() is None
+    if wins:
+        world.drops = None
+    world.until(lambda: world.writer() == ("n1" if wins else "n0"), 1.5, "the pause ends")
 
 
 def test_the_nodes_conf_of_an_earlier_version_names_the_owners_as_leaders(pairs):

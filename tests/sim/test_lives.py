@@ -68,6 +68,10 @@ def test_an_older_primary_that_deposes_its_successor_undoes_only_that_nodes_writ
     MixedLife(266615060).live()
 
 
+def test_a_repeated_manual_failover_does_not_win_beside_a_primary_that_has_resumed():
+    MixedLife(266615070).live()
+
+
 def test_a_primary_gets_no_lease_for_the_shard_that_it_led_on_its_older_disk():
     SmallLife(456715211).live()
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from shardkv.cluster.bus.messages import AuthRequest
 from shardkv.cluster.orders import Failover
 from shardkv.keyspace.slots import key_slot
 from tests.sim.elected_world import ElectedWorld
@@ -74,6 +75,22 @@ def test_transactions_resume_when_the_failover_times_out(seed):
         world.cluster.freeze(replica, 6)
         assert world.ask(world.connect(old), "MSET {b}2 1 c 1") == [b"+OK\r\n"]
         world.run(1000, lambda: replies)
+        assert (replies, world.cluster.promotions) == ([[b":1\r\n"]], 0)
+
+
+def test_a_write_waits_until_the_last_of_several_failovers_has_timed_out(seed):
+    with ElectedWorld(seed) as world:
+        old, replies = owner(world, b"b"), []
+        world.cluster.drops = lambda sender, receiver, message: isinstance(message, AuthRequest)
+        fail_over(world, b"b")
+        world.run(500)
+        world.connect(old).request([[b"INCR", b"b"]], replies.append)
+        for _ in range(3):
+            world.run(3500)
+            fail_over(world, b"b")
+        world.run(5000)
+        assert not replies
+        world.run(3000, lambda: replies)
         assert (replies, world.cluster.promotions) == ([[b":1\r\n"]], 0)
 
 

@@ -122,21 +122,21 @@ def _start_election(core: Core) -> None:
 
 
 def receive_mfstart(core: Core, replica: Peer) -> None:
-    """Handle a replica's request to pause writes."""
+    """Handle a replica's request to pause writes. Each request renews the pause, because it may belong to another
+    CLUSTER FAILOVER, and the pause must outlast the replica's election."""
     if not core.view.me.is_primary or core.view.nodes[replica.id].primary != core.view.myself:
         return
-    if core.manual.pausing_for == replica.id:
-        send_paused_offset(core)  # the answer was lost
-        return
-    if _has_successor(core):
-        return
-    reset_manual_failover(core)
+    if core.manual.pausing_for != replica.id:
+        if _has_successor(core):
+            return
+        reset_manual_failover(core)
+        core.manual.pausing_for, core.manual.pausing_since = replica.id, core.now
+        core.manual.successor_process = replica.processes.original
+        core.log("warning", f"Manual failover requested by replica {replica.id}.")
     core.manual.until = core.now + core.settings.manual_failover_timeout + ELECTION_ROUND
-    core.manual.pausing_for, core.manual.pausing_since = replica.id, core.now
-    core.manual.successor_process = replica.processes.original
-    core.log("warning", f"Manual failover requested by replica {replica.id}.")
     # The first Progress without a transfer under way has the final offset, and sets PAUSED.
     core.out.append(PauseWrites(PAUSE_LIFE * core.settings.manual_failover_timeout))
+    send_paused_offset(core)
 
 
 def _has_successor(core: Core) -> bool:

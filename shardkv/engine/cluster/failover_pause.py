@@ -36,9 +36,11 @@ class FailoverPause:
         self.pending = False  #: the final offset must not be reported yet
 
     def begin(self, now: int, milliseconds: int) -> None:
-        """Start the first step. An idle node takes both at once."""
-        self._until, self._grace_until = now + milliseconds, now + int(milliseconds * _GRACE)
-        self.pending = self._transactions.host.draining = True
+        """Start the first step, or make a running pause last longer. An idle node takes both steps at once."""
+        if now >= self._until:
+            self._grace_until = now + int(milliseconds * _GRACE)
+            self._transactions.host.draining = True
+        self._until, self.pending = now + milliseconds, True
         self.advance(now)
 
     def advance(self, now: int) -> None:
@@ -54,5 +56,6 @@ class FailoverPause:
 
     def end(self) -> None:
         """The failover has succeeded or timed out."""
+        self._until = 0
         self.pending = self._transactions.host.draining = False
         self._readiness.unpause(Reason.FAILOVER)
