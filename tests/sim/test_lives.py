@@ -72,6 +72,10 @@ def test_a_repeated_manual_failover_does_not_win_beside_a_primary_that_has_resum
     MixedLife(266615070).live()
 
 
+def test_a_move_to_a_restarted_primary_without_slots_ends_once_the_older_voter_is_upgraded():
+    MixedLife(437537500).live()
+
+
 def test_a_primary_gets_no_lease_for_the_shard_that_it_led_on_its_older_disk():
     SmallLife(456715211).live()
 

@@ -84,6 +84,20 @@ class MixedLife(SmallLife):
         has_no_set = not view.my_shard_primary.slots and self.world.has_older_electors(name)
         return "" if reason and reason.code is ReasonCode.OUTSIDE_SET and view.me.is_replica and has_no_set else reason
 
+    def _troubles(self):
+        if any(map(self._awaits_an_upgrade, self.world.up())):
+            self.world.upgrade(min(self.world.older))
+        yield from super()._troubles()
+
+    def _awaits_an_upgrade(self, name):
+        """Whether a restarted primary has got its first slots, and asks a replica to take over that older electors
+        cannot elect. The manual tells the operator to upgrade those (docs/older-releases.md)."""
+        world, reason = self.world, self.world.machine(name).standing.reason
+        if not (world.shape.quorum and reason.code is ReasonCode.BETTER_COPY and world.older):
+            return False
+        asked = [other for other in world.up() if world.id(other) in reason.nodes]
+        return any(world.has_older_electors(other) and not world.view(other).my_shard_primary.slots for other in asked)
+
     def _recover(self):
         super()._recover()
         if self.world.older:
