@@ -374,16 +374,14 @@ def _identify(core: Core, event: Received, header: Header) -> bool:
     node = core.view.nodes[about]
     if node.flags & HANDSHAKE:
         peer = core.peers.get(header.sender)
-        if peer is not None or header.sender == core.view.myself:
-            # The address belongs to a known node, or to this one, so the handshake is over.
+        was_reset = isinstance(event.message, Pong) and core.peers[about].pings.shows_reset(event.message)
+        if peer is not None or header.sender == core.view.myself or was_reset:
+            # The address belongs to a known node, to this one, or to one that was reset since the MEET.
             if peer is not None:
                 relocate(core, peer, node.ip, node.port, node.tls_port, node.bus_port)
                 if isinstance(event.message, Pong) and not event.message.recognised:  # It has forgotten this node.
                     peer.pings.start_meeting()
                     receive_answer(core, peer, event.message)
-            core.remove_nodes([about])
-            return False
-        if isinstance(event.message, Pong) and core.peers[about].pings.shows_reset(event.message):
             core.remove_nodes([about])
             return False
         if must_wait(core, header.sender):

@@ -25,6 +25,7 @@ from shardkv.persist.loading import LoadProgress
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.writer import Snapshot
+from shardkv.state.replication.shutdown import saves_at_shutdown
 from shardkv.state.sharding import ledger
 from shardkv.state.sharding.revisions import FIELD
 from shardkv.state.versions import REDIS_VERSION
@@ -256,8 +257,7 @@ class Snapshots:
         if child is not None:
             self._log("warning", f"There is a child saving ({child.kind}). Killing it!")
             self._children.end()
-        save = bool(self._config.save) if order.save is None else order.save
-        if not save or self._engine.readiness.loading:
+        if not saves_at_shutdown(self._config, order.save) or self._engine.readiness.loading:
             return
         self._log("notice", "Saving the final RDB snapshot before exiting.")
         try:

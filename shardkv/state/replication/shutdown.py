@@ -37,6 +37,11 @@ _FAILED = "ERR Errors trying to SHUTDOWN. Check logs."
 _HURRIED_SECONDS = 1
 
 
+def saves_at_shutdown(config: Config, requested: bool | None) -> bool:
+    """Whether a shutdown writes a final snapshot. Without SAVE or NOSAVE, it does so if there are save points."""
+    return bool(config.save) if requested is None else requested
+
+
 @dataclass(frozen=True, slots=True)
 class _Request:
     """The options of a shutdown, and when its current step began, in Unix milliseconds."""
@@ -246,7 +251,7 @@ class Stopping:
     def _begin_finishing(self, request: _Request) -> bool:
         self._report_replicas()
         # A supervisor may soon kill the node, and a slow client must not cost it the only copy of its data on disk.
-        saves = bool(self._config.save) if request.save is None else request.save
+        saves = saves_at_shutdown(self._config, request.save)
         self._is_hurried |= saves and not (self._config.appendonly or self._readiness.is_replica)
         self._order, self._after_replies = None, replace(request, since=self._time.now)
         if self._finish(request):
