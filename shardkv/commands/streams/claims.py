@@ -248,7 +248,6 @@ def xautoclaim(ctx: Context, words: list[bytes]) -> list[Any]:
             entry = entries.get(id)
             if entry is None:
                 replicate_claim(ctx, name, group_name, group, format_id(id), delivery)
-                count_changes(ctx, name)
                 group.forget(id)
                 deleted.append(format_id(id))
             elif not delivery.is_idle(least_idle, ctx.now):
@@ -261,10 +260,10 @@ def xautoclaim(ctx: Context, words: list[bytes]) -> list[Any]:
                 consumer.active = ctx.now
                 claimed.append(format_id(id) if just_ids else [format_id(id), entry])
                 replicate_claim(ctx, name, group_name, group, format_id(id), delivery)
-                count_changes(ctx, name)
             left -= 1
             if not left:
                 break
+    count_changes(ctx, name, len(claimed) + len(deleted))
     return [format_id(next(group.pending_ids(start), 0)), claimed, deleted]
 
 

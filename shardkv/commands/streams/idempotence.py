@@ -14,7 +14,7 @@ from ...state.context import Context
 from ...state.upgrades import require_current_replicas
 from ...values.streams import StreamValue
 from ...values.streams.producers import MAX_DURATION, MAX_SIZE, Producers
-from .ids import find_stream, parse_id
+from .ids import count_changes, find_stream, parse_id
 
 #: Grammar of XADD's option.
 IDMP: Final = maybe(
@@ -67,7 +67,7 @@ def xcfgset(ctx: Context, words: list[bytes]) -> Simple:
     limits = given.get(b"IDMP-DURATION", old.duration), given.get(b"IDMP-MAXSIZE", old.maxsize)
     if limits != (old.duration, old.maxsize):
         own_producers(ctx, words[1], held).configure(*limits)
-        ctx.dirty += 1
+        count_changes(ctx, words[1])
     return OK
 
 
@@ -112,5 +112,5 @@ def xidmprecord(ctx: Context, name: bytes, producer: bytes, iid: bytes, word: by
             raise ReplyError("ERR IID already exists for this producer with a different stream ID")
     if known != id:
         own_producers(ctx, name, held).record(producer, iid, id)
-        ctx.dirty += 1
+        count_changes(ctx, name)
     return OK

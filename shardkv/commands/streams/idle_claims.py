@@ -58,8 +58,8 @@ def claim_idle(
         group.move(id, delivery, consumer)
         consumer.active = ctx.now
         replicate_claim(ctx, name, group_name, group, shown, delivery)
-        count_changes(ctx, name)
     group.put_back(taken)
+    count_changes(ctx, name, len(claimed))
     return claimed
 
 
