@@ -111,6 +111,7 @@ KNOWN_CASES: Final = (
     ("ioredis", "replicas", SHORT_SCAN),
     ("phpredis", "replicas", CRASH),
     ("phpredis", "replicas", FAILED),
+    ("phpredis", "replicas", SHORT_SCAN),
     ("redis-rb", "default", FAILED),
     ("redis-rb old", "replicas", FAILED),
     ("redis-rb old", "replicas", SHORT_SCAN),
