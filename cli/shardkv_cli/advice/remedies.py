@@ -83,7 +83,8 @@ def for_lost_node(seen: Survey, node: NodeReport) -> Advice:
     if node.is_stopping:
         return _wait(seen, f"{node.address} is shutting down. Start it again when it has stopped.")
     if node.failure is None or "handshake" in node.line.flags:
-        return _wait(seen, f"The other nodes must reach the bus port {node.line.bus_port} of {node.address}.")
+        ban = " If they have forgotten that node, it joins when its ban has ended." * (node.failure is not None)
+        return _wait(seen, f"The other nodes must reach the bus port {node.line.bus_port} of {node.address}.{ban}")
     if running := [each for each in (node, *absent_nodes(seen)) if verdict_on(seen, each) is Verdict.MAY_RUN]:
         step = _for_refusal(seen, running[0]) if running[0].has_disk_fault else Advice(how_to_reach(running[0]))
         return step.after(f"No node is given up while {running[0].address} may be running:")

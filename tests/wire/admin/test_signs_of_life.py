@@ -42,6 +42,17 @@ def test_a_node_is_silent_only_once_its_port_is_closed(cluster_nodes) -> None:
     assert (report().sign_of_life, "cannot be reached" in report().failure) == (None, True)
 
 
+def test_check_says_that_a_meet_may_wait_for_a_ban(cluster_nodes) -> None:
+    first, member, forgotten = cluster_nodes(3)
+    ask(first, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    for node in (member, forgotten):
+        ask(first, "CLUSTER", "MEET", node.host, node.port)
+    wait_for(lambda: b"handshake" not in ask(first, "CLUSTER", "NODES"), 60)
+    ask(first, "CLUSTER", "FORGET", ask(forgotten, "CLUSTER", "MYID"))
+    ask(first, "CLUSTER", "MEET", forgotten.host, forgotten.port)
+    assert "it joins when its ban has ended" in " ".join(admin("check", place(first)).output.split())
+
+
 def test_check_advises_to_end_the_script_of_a_busy_node(cluster_nodes) -> None:
     first, second = cluster_nodes(2, busy_reply_threshold=50, cluster_node_timeout=60_000)
     ask(first, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
