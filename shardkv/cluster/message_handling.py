@@ -160,7 +160,7 @@ def handle_message(core: Core, event: Received) -> None:
         _learn(core, peer, header, link)
         _receive_about_offer(core, message, link)
     elif isinstance(message, MfStart):
-        receive_mfstart(core, peer)
+        receive_mfstart(core, peer, message)
     elif isinstance(message, Alert):
         receive_alert(core, peer)
     elif isinstance(message, StepAside):

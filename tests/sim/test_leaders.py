@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 
 from shardkv.cluster.admin.describe import shards_reply
-from shardkv.cluster.bus.messages import UNCONFIRMED, AuthRequest, Ping, Receipt, SyncAck
+from shardkv.cluster.bus.messages import UNCONFIRMED, AuthRequest, MfStart, Ping, Receipt, SyncAck
 from shardkv.cluster.events import Received
-from shardkv.cluster.failover import comparison
+from shardkv.cluster.failover import comparison, manual_failover
 from shardkv.cluster.orders import BumpEpoch, Failover, ForgetNode, GiveSlots, Replicate
 from shardkv.cluster.quorum.durability import guarding_set
 from shardkv.cluster.topology import nodesconf
@@ -343,6 +343,18 @@ def test_a_primary_stays_paused_for_as_long_as_a_repeated_manual_failover_can_wi
     if wins:
         world.drops = None
     world.until(lambda: world.writer() == ("n1" if wins else "n0"), 1.5, "the pause ends")
+
+
+@pytest.mark.parametrize("is_older", [False, True])
+def test_a_replica_that_gets_no_final_offset_does_not_prolong_the_pause(seed, monkeypatch, is_older):
+    monkeypatch.setattr("shardkv.cluster.machine.confirm_pause", lambda core: None)
+    if is_older:
+        monkeypatch.setattr(manual_failover, "MfStart", lambda header, seconds: MfStart(header))
+    world = one_shard(seed)
+    world.order("n1", Failover())
+    world.wait(4.9)
+    assert world.writer() is None
+    world.until(lambda: world.writer() == "n0", 0.8, "the pause ends")
 
 
 def test_the_nodes_conf_of_an_earlier_version_names_the_owners_as_leaders(pairs):

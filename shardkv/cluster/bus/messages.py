@@ -254,9 +254,11 @@ class AuthAck:
 
 @dataclass(frozen=True, slots=True)
 class MfStart:
-    """A replica's request that its primary pause writes for a manual failover."""
+    """A replica's request that its primary pause writes for a manual failover, which times out in ``seconds``.
+    Versions before 0.12.0 do not send that number."""
 
     header: Header
+    seconds: float | None = None
 
 
 @dataclass(frozen=True, slots=True)

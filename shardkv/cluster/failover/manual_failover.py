@@ -72,8 +72,8 @@ def _request_pause(core: Core, primary: NodeId) -> None:
     """Ask the primary to pause writes. Repeated until it reports its offset, since messages may be lost."""
     core.manual.insist_at = core.now + INSIST
     link = core.peers[primary].links.outbound
-    if link is not None:
-        core.send(link, MfStart(core.header))
+    if link is not None and core.manual.until is not None:
+        core.send(link, MfStart(core.header, core.manual.until - core.now))
 
 
 def reset_manual_failover(core: Core) -> None:
@@ -121,21 +121,24 @@ def _start_election(core: Core) -> None:
 # The primary's side -------------------------------------------------------------------------------------------------
 
 
-def receive_mfstart(core: Core, replica: Peer) -> None:
-    """Handle a replica's request to pause writes. Each request renews the pause, because it may belong to another
-    CLUSTER FAILOVER, and the pause must outlast the replica's election."""
+def receive_mfstart(core: Core, replica: Peer, request: MfStart) -> None:
+    """Pause writes until the replica's failover has timed out. Another CLUSTER FAILOVER prolongs the pause."""
     if not core.view.me.is_primary or core.view.nodes[replica.id].primary != core.view.myself:
         return
-    if core.manual.pausing_for != replica.id:
+    manual, timeout = core.manual, core.settings.manual_failover_timeout
+    if manual.pausing_for != replica.id:
         if _has_successor(core):
             return
         reset_manual_failover(core)
-        core.manual.pausing_for, core.manual.pausing_since = replica.id, core.now
-        core.manual.successor_process = replica.processes.original
+        manual.pausing_for, manual.pausing_since = replica.id, core.now
+        manual.successor_process = replica.processes.original
         core.log("warning", f"Manual failover requested by replica {replica.id}.")
-    core.manual.until = core.now + core.settings.manual_failover_timeout + ELECTION_ROUND
+    elif request.seconds is None and not manual.paused:
+        return  # An older replica repeats its request until it has the final offset, so this is no new failover.
+    seconds = timeout if request.seconds is None else min(request.seconds, timeout)
+    manual.until = max(manual.until or 0.0, core.now + seconds + ELECTION_ROUND)
     # The first Progress without a transfer under way has the final offset, and sets PAUSED.
-    core.out.append(PauseWrites(PAUSE_LIFE * core.settings.manual_failover_timeout))
+    core.out.append(PauseWrites(PAUSE_LIFE * timeout))
     send_paused_offset(core)
 
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from shardkv.cluster.bus.messages import Pong
+from shardkv.cluster.bus.messages import MfStart, Pong
 from shardkv.cluster.phases import ReasonCode
 from shardkv.cluster.releases import Release
 from tests.sim.lives.small_life import SmallLife
@@ -19,8 +19,8 @@ from tests.sim.lives.world import LivingWorld
 
 def as_of_older_release(message):
     header = replace(message.header, version=Release.V0_8, leader=None, given_up=None)
-    newer_fields = {"later_leader": None, "open_vote": 0} if isinstance(message, Pong) else {}
-    return replace(message, header=header, **newer_fields)
+    newer_fields = {Pong: {"later_leader": None, "open_vote": 0}, MfStart: {"seconds": None}}
+    return replace(message, header=header, **newer_fields.get(type(message), {}))
 
 
 class MixedWorld(LivingWorld):
