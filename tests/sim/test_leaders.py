@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from shardkv.cluster.admin.describe import shards_reply
-from shardkv.cluster.bus.messages import UNCONFIRMED, AuthRequest, MfStart, Ping, Receipt, SyncAck
+from shardkv.cluster.bus.messages import PAUSED, UNCONFIRMED, AuthRequest, MfStart, Ping, Receipt, SyncAck
 from shardkv.cluster.events import Received
 from shardkv.cluster.failover import comparison, manual_failover
 from shardkv.cluster.orders import BumpEpoch, Failover, ForgetNode, GiveSlots, Replicate
@@ -349,12 +349,34 @@ def test_a_primary_stays_paused_for_as_long_as_a_repeated_manual_failover_can_wi
 def test_a_replica_that_gets_no_final_offset_does_not_prolong_the_pause(seed, monkeypatch, is_older):
     monkeypatch.setattr("shardkv.cluster.machine.confirm_pause", lambda core: None)
     if is_older:
-        monkeypatch.setattr(manual_failover, "MfStart", lambda header, seconds: MfStart(header))
+        monkeypatch.setattr(manual_failover, "MfStart", lambda header, *times: MfStart(header))
     world = one_shard(seed)
     world.order("n1", Failover())
     world.wait(4.9)
     assert world.writer() is None
     world.until(lambda: world.writer() == "n0", 0.8, "the pause ends")
+
+
+def test_a_late_answer_to_an_earlier_manual_failover_starts_no_election(seed):
+    world, answers = one_shard(seed), []
+
+    def hold_back(sender, receiver, message):
+        if receiver == "n1" and message.header.mflags & PAUSED:
+            answers.append(message)
+            return True
+        return False
+
+    world.drops = hold_back
+    world.order("n1", Failover())
+    world.wait(8)
+    world.drops = None
+    world.drop(MfStart)
+    world.order("n1", Failover())
+    replica, link = world.hosts["n1"], world.machine("n1")._core.peers[world.id("n0")].links.inbound
+    world._handle(replica, Received(link, answers[-1], world.hosts["n0"].ip, replica.ip))
+    assert world.machine("n1")._core.manual.target is None
+    world.drops = None
+    world.until(lambda: world.writer() == "n1", 1.5, "the repeated request is answered")
 
 
 def test_the_nodes_conf_of_an_earlier_version_names_the_owners_as_leaders(pairs):

@@ -104,6 +104,9 @@ class Header:
     metrics_port: int = 0
     given_up: int | None = None
     """A checksum of the IDs that the sender has given up (``given_up.py``). Versions before 0.10.0 do not send it."""
+    paused_for: float | None = None
+    """``MfStart.until`` of the failover for which the sender pauses its writes. It is None if the sender or that
+    replica runs a version before 0.12.0."""
 
 
 @dataclass(slots=True)
@@ -254,11 +257,12 @@ class AuthAck:
 
 @dataclass(frozen=True, slots=True)
 class MfStart:
-    """A replica's request that its primary pause writes for a manual failover, which times out in ``seconds``.
-    Versions before 0.12.0 do not send that number."""
+    """A replica's request that its primary pause writes for a manual failover, which times out at ``until``. That and
+    ``sent`` are times on the replica's clock. Versions before 0.12.0 send neither."""
 
     header: Header
-    seconds: float | None = None
+    sent: float = 0.0
+    until: float | None = None
 
 
 @dataclass(frozen=True, slots=True)

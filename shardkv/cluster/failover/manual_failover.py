@@ -72,8 +72,8 @@ def _request_pause(core: Core, primary: NodeId) -> None:
     """Ask the primary to pause writes. Repeated until it reports its offset, since messages may be lost."""
     core.manual.insist_at = core.now + INSIST
     link = core.peers[primary].links.outbound
-    if link is not None and core.manual.until is not None:
-        core.send(link, MfStart(core.header, core.manual.until - core.now))
+    if link is not None:
+        core.send(link, MfStart(core.header, core.now, core.manual.until))
 
 
 def reset_manual_failover(core: Core) -> None:
@@ -133,9 +133,10 @@ def receive_mfstart(core: Core, replica: Peer, request: MfStart) -> None:
         manual.pausing_for, manual.pausing_since = replica.id, core.now
         manual.successor_process = replica.processes.original
         core.log("warning", f"Manual failover requested by replica {replica.id}.")
-    elif request.seconds is None and not manual.paused:
+    elif request.until is None and not manual.paused:
         return  # An older replica repeats its request until it has the final offset, so this is no new failover.
-    seconds = timeout if request.seconds is None else min(request.seconds, timeout)
+    seconds = timeout if request.until is None else min(request.until - request.sent, timeout)
+    manual.replica_until = request.until
     manual.until = max(manual.until or 0.0, core.now + seconds + ELECTION_ROUND)
     # The first Progress without a transfer under way has the final offset, and sets PAUSED.
     core.out.append(PauseWrites(PAUSE_LIFE * timeout))
@@ -188,6 +189,8 @@ def receive_paused(core: Core, header: Header) -> None:
             core.log("warning", "Manual failover aborted: the primary has resumed its writes.")
             reset_manual_failover(core)
         return
+    if header.paused_for not in (None, core.manual.until):
+        return  # That pause is for another failover, and the primary may have written since.
     core.manual.paused_until = min(core.manual.until, core.now + STILL_PAUSED)
     if core.manual.target is None:
         core.manual.target, core.manual.target_at = header.offset, core.now

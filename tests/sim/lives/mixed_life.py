@@ -18,8 +18,8 @@ from tests.sim.lives.world import LivingWorld
 
 
 def as_of_older_release(message):
-    header = replace(message.header, version=Release.V0_8, leader=None, given_up=None)
-    newer_fields = {Pong: {"later_leader": None, "open_vote": 0}, MfStart: {"seconds": None}}
+    header = replace(message.header, version=Release.V0_8, leader=None, given_up=None, paused_for=None)
+    newer_fields = {Pong: {"later_leader": None, "open_vote": 0}, MfStart: {"until": None}}
     return replace(message, header=header, **newer_fields.get(type(message), {}))
 
 
