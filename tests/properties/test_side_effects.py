@@ -30,7 +30,9 @@ def test_both_paths_have_the_same_side_effects(policy, wrapper):
         ("XREADGROUP GROUP g c STREAMS jobs 0", True),
         ("XCLAIM jobs g c 0 1 JUSTID", True),
         ("XAUTOCLAIM jobs g c 0 0", True),
-        ("XAUTOCLAIM jobs g c 999999 0", False),
+        ("XREADGROUP GROUP g c STREAMS jobs 5", True),
+        ("XCLAIM jobs g c 999999 1", True),
+        ("XAUTOCLAIM jobs g c 999999 0", True),
         ("XCFGSET jobs IDMP-DURATION 7", True),
         ("XIDMPRECORD jobs producer first 1-0", True),
         ("XACK jobs g 1", True),
@@ -46,6 +48,16 @@ def test_under_lrm_a_change_of_a_group_counts_as_a_write_of_its_stream(client, w
     kv.wait(100_000)
     kv.pipeline(words.split())
     assert (kv("OBJECT", "IDLETIME", "jobs") < 50) == is_change
+
+
+@pytest.mark.parametrize("client", [EngineClient, FastPathClient])
+def test_under_lrm_a_worker_keeps_its_empty_stream_by_polling_it(client):
+    kv = client()
+    kv("CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lrm")
+    kv.pipeline(["XGROUP", "CREATE", "jobs", "g", 0, "MKSTREAM"], ["XGROUP", "CREATECONSUMER", "jobs", "g", "c"])
+    kv.wait(100_000)
+    kv.pipeline(["XREADGROUP", "GROUP", "g", "c", "STREAMS", "jobs", ">"])
+    assert kv("OBJECT", "IDLETIME", "jobs") < 50
 
 
 @pytest.mark.parametrize("client", [EngineClient, FastPathClient])

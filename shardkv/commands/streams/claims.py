@@ -13,7 +13,7 @@ from ...resp.numbers import parse_int_or
 from ...state.context import Context
 from ...values.streams.groups import NO_CONSUMER, Consumer, Delivery, Group
 from ...values.streams.ids import format_id
-from .ids import count_changes, group_of, notice, parse_id, parse_start, propagate_only
+from .ids import group_of, notice, parse_id, parse_start, propagate_only
 
 _UPDATE: Final = key("key", KeyUse.RW | KeyUse.UPDATE)
 _DELETE: Final = key("key", KeyUse.RW | KeyUse.DELETE)
@@ -27,13 +27,14 @@ _PORTION: Final = 128
 
 
 def consumer_of(ctx: Context, name: bytes, group_name: bytes, group: Group, consumer_name: bytes) -> Consumer:
-    """Get or create the consumer, and update its seen time."""
+    """Get or create the consumer, and update its seen time. Under LRM that counts as a write, as in Redis."""
     consumer = group.consumers.get(consumer_name)
     if consumer is None:
         consumer = group.add_consumer(consumer_name, ctx.now)
         notice(ctx, name, "xgroup-createconsumer")
         ctx.replicate(b"XGROUP", b"CREATECONSUMER", name, group_name, consumer_name)
     consumer.seen = ctx.now
+    ctx.db.stamp_write(name)
     return consumer
 
 
@@ -181,10 +182,10 @@ def xclaim(ctx: Context, words: list[bytes]) -> list[Any]:
             claimed.append(format_id(id) if options.just_ids else [format_id(id), entry])
         replicate_claim(ctx, name, group_name, group, word, delivery)
         moved = False  # each propagated claim includes the last ID
-        count_changes(ctx, name)
+        ctx.dirty += 1
     if moved:
         replicate_position(ctx, name, group_name, group)
-        count_changes(ctx, name)
+        ctx.dirty += 1
     return claimed
 
 
@@ -263,7 +264,7 @@ def xautoclaim(ctx: Context, words: list[bytes]) -> list[Any]:
             left -= 1
             if not left:
                 break
-    count_changes(ctx, name, len(claimed) + len(deleted))
+    ctx.dirty += len(claimed) + len(deleted)
     return [format_id(next(group.pending_ids(start), 0)), claimed, deleted]
 
 

@@ -13,7 +13,6 @@ from ...values.streams import StreamValue
 from ...values.streams.groups import Consumer, Group
 from ...values.streams.ids import format_id
 from .claims import replicate_claim
-from .ids import count_changes
 from .reply_limit import Entry, ReplyLimit
 
 #: The most entries that are looked up at once.
@@ -59,7 +58,7 @@ def claim_idle(
         consumer.active = ctx.now
         replicate_claim(ctx, name, group_name, group, shown, delivery)
     group.put_back(taken)
-    count_changes(ctx, name, len(claimed))
+    ctx.dirty += len(claimed)
     return claimed
 
 

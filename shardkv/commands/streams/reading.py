@@ -19,7 +19,7 @@ from ...values.streams.groups import Consumer, Group
 from ...values.streams.ids import MAX_ID, format_id
 from .claims import consumer_of, replicate_claim, replicate_position
 from .idle_claims import claim_idle, next_look, parse_least_idle
-from .ids import count_changes, entry_replies, no_group, parse_id, propagate_only, read_stream
+from .ids import entry_replies, no_group, parse_id, propagate_only, read_stream
 from .reply_limit import ReplyLimit
 
 #: Special IDs.
@@ -338,7 +338,7 @@ def _history(
         delivery.time = ctx.now
         delivery.count_again()
         replicate_claim(ctx, name, request.group, group, format_id(id), delivery)
-        count_changes(ctx, name)
+        ctx.dirty += 1
     return [[format_id(id), entries.get(id, NullArray)] for id in ids]
 
 
@@ -360,5 +360,5 @@ def _deliver(
     if replies:
         # Propagated claims carry the last ID, but not entries-read.
         replicate_position(ctx, name, request.group, group)
-        count_changes(ctx, name)
+        ctx.dirty += 1
     return replies

@@ -151,13 +151,13 @@ cdef int read_group(FastPath fast_path, Request *request, ReadOptions *reading) 
             fast_path.size = before
             return FALLBACK
         fast_path.add_dirty(1)
-        stamp_write(fast_path, request)
     elif reading.waits or consumer == NULL:
         return FALLBACK
     else:
         add_reply_null_array(fast_path)
     if consumer != NULL:
         field_set_int(consumer, CONSUMER.seen, now)
+    stamp_write(fast_path, request)
     return DONE if is_retry(request) else count_hit(fast_path, request)
 
 
@@ -228,8 +228,6 @@ cdef int add_reply_history(
             read_id(<PyObject *>each, &raw_id)
             effects.append(claim_words(reading.key, reading.group, group, format_id(raw_id), delivery))
     fast_path.add_dirty(len(present))
-    if present:
-        stamp_write(fast_path, request)
     if effects:
         propagate_effects(fast_path, request, effects)
     return True

@@ -97,8 +97,7 @@ cdef int claim(
 cdef int end_claiming(FastPath fast_path, Request *request, Claiming *claiming, long changes, list effects) except -1:
     field_set_int(claiming.consumer, CONSUMER.seen, claiming.now)
     fast_path.add_dirty(changes)
-    if changes:
-        stamp_write(fast_path, request)
+    stamp_write(fast_path, request)
     if effects:
         propagate_effects(fast_path, request, effects)
     return count_hit(fast_path, request)
