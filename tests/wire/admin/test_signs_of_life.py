@@ -50,7 +50,8 @@ def test_check_says_that_a_meet_may_wait_for_a_ban(cluster_nodes) -> None:
     wait_for(lambda: b"handshake" not in ask(first, "CLUSTER", "NODES"), 60)
     ask(first, "CLUSTER", "FORGET", ask(forgotten, "CLUSTER", "MYID"))
     ask(first, "CLUSTER", "MEET", forgotten.host, forgotten.port)
-    assert "it joins when its ban has ended" in " ".join(admin("check", place(first)).output.split())
+    for asked in (first, forgotten):
+        assert "only when its ban has ended" in " ".join(admin("check", place(asked)).output.split())
 
 
 def test_check_advises_to_end_the_script_of_a_busy_node(cluster_nodes) -> None:
