@@ -133,13 +133,13 @@ def test_a_replaced_primary_stays_in_its_shard_and_an_empty_one_has_its_own() ->
     assert [node[b"health"] for node in shards[1][b"nodes"]] == [b"online", b"fail"]
 
 
-@pytest.mark.parametrize("keeps_last", [False, True])
-def test_slots_list_the_former_primary_as_a_replica_just_after_a_failover(keeps_last: bool) -> None:
+@pytest.mark.parametrize("whole_shards", [False, True])
+def test_slots_list_the_former_primary_as_a_replica_just_after_a_failover(whole_shards: bool) -> None:
     """phpredis crashes at the next failover if it has read a map in which the shard has no replica."""
 
     def second_shard(view: ClusterView, **liveness: object) -> list[bytes]:
         seen = {**SEEN, replaced.id: Liveness(**liveness)}
-        return [node[2][:1] for node in slots_reply(view, seen, Settings(), keeps_last=keeps_last)[1][2:]]
+        return [node[2][:1] for node in slots_reply(view, seen, Settings(), whole_shards=whole_shards)[1][2:]]
 
     replaced, empty = Node("d" * 40, shard_id=B), Node("e" * 40, shard_id="e" * 40)
     view = a_view().amend(B, shard_id=B).with_nodes([replaced, empty])
@@ -148,3 +148,23 @@ def test_slots_list_the_former_primary_as_a_replica_just_after_a_failover(keeps_
     assert second_shard(view, ping_sent=1.0) == [b"b"]
     assert second_shard(view.flag(replaced.id, on=NOADDR)) == [b"b"]
     assert second_shard(view.flag(replaced.id, on=FAIL)) == [b"b"]
+
+
+def test_slots_for_unnamed_clients_list_every_node_that_has_yet_to_follow_the_new_primary() -> None:
+    replaced = Node("d" * 40, shard_id=B)
+    late, prompt = (
+        Node(name * 40, flags=SLAVE, primary=primary, shard_id=B) for name, primary in (("e", "d" * 40), ("f", B))
+    )
+    view = a_view().amend(B, shard_id=B).with_nodes([replaced, late, prompt])
+    seen = {
+        **SEEN,
+        replaced.id: Liveness(stopping=True, ping_sent=1.0),
+        late.id: Liveness(offset=1),
+        prompt.id: Liveness(offset=1),
+    }
+
+    def second_shard(*, whole_shards: bool) -> list[bytes]:
+        return [node[2][:1] for node in slots_reply(view, seen, Settings(), whole_shards=whole_shards)[1][2:]]
+
+    assert second_shard(whole_shards=True) == [b"b", b"f", b"d", b"e"]
+    assert second_shard(whole_shards=False) == [b"b", b"f"]

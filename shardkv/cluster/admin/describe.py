@@ -121,11 +121,11 @@ def _doubts_text(view: ClusterView) -> str:
 
 
 def slots_reply(
-    view: ClusterView, seen: Seen, settings: Settings, tls: bool = False, *, keeps_last: bool = False
+    view: ClusterView, seen: Seen, settings: Settings, tls: bool = False, *, whole_shards: bool = False
 ) -> list[Reply]:
     """CLUSTER SLOTS: ``[first, last, primary, replica ...]`` for every run of slots, ascending."""
     nodes = {node.id: [_endpoint_reply(node, settings, tls)] for node in view.nodes.values() if node.slots}
-    for primary, replica in listed_replicas(view, seen, keeps_last=keeps_last):
+    for primary, replica in listed_replicas(view, seen, whole_shards=whole_shards):
         nodes.get(primary, []).append(_endpoint_reply(replica, settings, tls))
     runs = sorted((start, end, node) for node in nodes for start, end in ranges_of(view.nodes[node].slots))
     return [[start, end, *nodes[node]] for start, end, node in runs]
@@ -138,27 +138,28 @@ def former_slots_reply(view: ClusterView, settings: Settings, tls: bool) -> list
     return slots_reply(view, seen, settings, tls)
 
 
-def listed_replicas(view: ClusterView, seen: Seen, *, keeps_last: bool = False) -> list[tuple[NodeId, Node]]:
+def listed_replicas(view: ClusterView, seen: Seen, *, whole_shards: bool = False) -> list[tuple[NodeId, Node]]:
     """The replicas that CLUSTER SLOTS lists, each after its primary's ID.
 
     Those that have failed, are loading, have no data or are stopping are left out: clients would send reads there.
 
     Many clients read the map just after a failover, and keep it. So a shard that would have no replica lists one of its
-    nodes that has yet to follow the new primary, as it would with Redis. With ``keeps_last``, it lists even a stopping
-    one.
+    nodes that has yet to follow the new primary, as it would with Redis. With ``whole_shards``, a shard lists all of
+    those nodes, and its stopping ones too.
     """
     nodes = view.nodes.values()
-    listed = [(node.primary, node) for node in nodes if node.primary and _health(node, seen) == b"online"]
-    with_replica = {primary for primary, _ in listed}
     running = [node for node in nodes if not (node.slots or node.failing or _is_loading(node, seen))]
-    running = [node for node in running if keeps_last or not _is_leaving(node, seen)]
-    by_primary = {node.primary: node for node in running}
-    # A forced failover may have replaced a primary that is dead, and not yet marked as failed.
-    reached = [node for node in running if node is view.me or _answers(seen.get(node.id, _UNHEARD))]
-    by_shard = {node.shard_id: node for node in reached if not node.flags & NOADDR}
-    for owner in (node for node in nodes if node.slots and node.id not in with_replica):
-        if mate := by_primary.get(owner.id) or (by_shard.get(owner.shard_id) if owner.shard_id else None):
-            listed.append((owner.id, mate))
+    running = [node for node in running if whole_shards or not _is_leaving(node, seen)]
+    listed = [(node.primary, node) for node in running if node.primary]
+    with_replica = {primary for primary, _ in listed}
+    owners = {node.shard_id: node.id for node in nodes if node.slots and node.shard_id}
+    for node in running:
+        # A forced failover may have replaced a primary that is dead, and not yet marked as failed.
+        is_reached = node is view.me or _is_leaving(node, seen) or _answers(seen.get(node.id, _UNHEARD))
+        owner = owners.get(node.shard_id) if is_reached and not node.flags & NOADDR else None
+        if owner and owner != node.primary and (whole_shards or owner not in with_replica):
+            listed.append((owner, node))
+            with_replica.add(owner)
     return listed
 
 

@@ -29,11 +29,12 @@ SLOTS = SlotMap(
     lambda view, seen, settings, tls: describe.slots_reply(view, seen, settings, tls),  # noqa: PLW0108  # a late import
     lambda view, seen: describe.listed_replicas(view, seen),  # noqa: PLW0108  # a late import
 )
-#: CLUSTER SLOTS for a client that has not named its library. Among those are phpredis, which can crash if a shard has
-#: no replica, and redis-rb 4, whose scans then skip it. The others leave a stopping node only if the map omits it.
+#: CLUSTER SLOTS for a client that has not named its library. Among those are phpredis, which can crash in a later
+#: failover if its map lacks a replica, and redis-rb 4, whose scans skip a shard without replicas. The others leave a
+#: stopping node only if the map omits it.
 SLOTS_FOR_UNNAMED = SlotMap(
-    lambda view, seen, settings, tls: describe.slots_reply(view, seen, settings, tls, keeps_last=True),
-    lambda view, seen: describe.listed_replicas(view, seen, keeps_last=True),
+    lambda view, seen, settings, tls: describe.slots_reply(view, seen, settings, tls, whole_shards=True),
+    lambda view, seen: describe.listed_replicas(view, seen, whole_shards=True),
 )
 SHARDS = SlotMap(
     lambda view, seen, settings, tls: describe.shards_reply(view, seen, settings),

@@ -109,12 +109,13 @@ def test_a_blocked_reader_is_not_redirected_and_does_not_hold_it(cluster_nodes) 
         assert replica.process.wait(60) == 0
 
 
-def test_a_client_without_a_library_name_sees_no_stopping_node_beside_another_replica(cluster_nodes) -> None:
+def test_a_client_without_a_library_name_still_sees_a_stopping_node_beside_another_replica(cluster_nodes) -> None:
     primary, stopping, other = shard(patient(cluster_nodes), 3, **OPTIONS)
     wait_for(lambda: ask(primary, "INCR", "count") and len(listed(primary)) == 3, 60)
     with in_use(stopping):
         stop_until_it_waits(stopping)
-        wait_for(lambda: listed(primary, "") == {primary.port, other.port}, 60)
+        wait_for(lambda: listed(primary) == {primary.port, other.port}, 60)
+        assert listed(primary, "") == {primary.port, stopping.port, other.port}
 
 
 def test_a_publisher_counts_as_use(pair) -> None:
