@@ -105,19 +105,27 @@ def play_both(
         return first.result(), second.result()
 
 
-#: What a client suffers on Redis too, and perhaps more often on shardkv: the start of its name, its mode, and the kind
-#: of harm. docs/clients.md gives the reason for each.
+#: What a client suffers on Redis too, and perhaps more often on shardkv: the start of its name, its mode, the kind of
+#: harm, and the steps in which that happens. docs/clients.md gives the reason for each.
 KNOWN_CASES: Final = (
-    ("ioredis", "replicas", SHORT_SCAN),
-    ("phpredis", "replicas", CRASH),
-    ("phpredis", "replicas", FAILED),
-    ("phpredis", "replicas", SHORT_SCAN),
-    ("redis-rb", "default", FAILED),
-    ("redis-rb old", "replicas", FAILED),
-    ("redis-rb old", "replicas", SHORT_SCAN),
+    ("ioredis", "replicas", SHORT_SCAN, STEPS),
+    ("node-redis old", "default", FAILED, [KILL]),
+    ("node-redis old", "replicas", FAILED, [KILL]),
+    ("phpredis", "default", CRASH, ["remove-host"]),
+    ("phpredis", "replicas", CRASH, STEPS),
+    ("phpredis", "replicas", FAILED, STEPS),
+    ("phpredis", "replicas", SHORT_SCAN, STEPS),
+    ("redis-rb", "default", FAILED, ["remove-host", KILL]),
+    ("redis-rb old", "replicas", FAILED, STEPS),
+    ("redis-rb old", "replicas", SHORT_SCAN, STEPS),
 )
-#: The same after a host was killed.
-KNOWN_AFTER_KILL: Final = (*KNOWN_CASES, ("node-redis old", "default", FAILED), ("node-redis old", "replicas", FAILED))
+
+
+def _is_known(harm: Harm) -> bool:
+    return any(
+        harm.client.startswith(name) and (harm.mode, harm.kind) == (mode, kind) and harm.step in steps
+        for name, mode, kind, steps in KNOWN_CASES
+    )
 
 
 def _is_worse(ours: int, theirs: int, kind: str) -> bool:
@@ -130,13 +138,13 @@ def faults(ours: Outcome, theirs: Outcome, other_server: str) -> Iterator[str]:
     for step, lost in ours.lost_jobs.items():
         if lost and step != KILL:
             yield f"{step} has lost {lost} jobs"
+    unexplained = Outcome([harm for harm in ours.harm if not _is_known(harm)])
     for client, mode in ours.requests:
         for kind in KINDS:
             is_forbidden = kind in (WRONG, CRASH) or (kind, mode) == (FAILED, "default")
-            for planned, cases in ((True, KNOWN_CASES), (False, KNOWN_AFTER_KILL)):
-                is_known = any(client.startswith(name) and (mode, kind) == tuple(case) for name, *case in cases)
-                mine, other = (each.count(client, mode, kind, planned=planned) for each in (ours, theirs))
-                if not is_known and ((mine and planned and is_forbidden) or _is_worse(mine, other, kind)):
+            for planned in (True, False):
+                mine, other = (each.count(client, mode, kind, planned=planned) for each in (unexplained, theirs))
+                if (mine and planned and is_forbidden) or _is_worse(mine, other, kind):
                     when = "planned work" if planned else KILL
                     yield f"{client} ({mode}), {kind} in {when}: {mine}, and {other} on {other_server}"
 
