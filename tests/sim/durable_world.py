@@ -384,7 +384,8 @@ class DurableWorld(Cluster):
         position = Position()
         if state is not None and own:
             position = Position(state.epoch, store.loaded or size, live=store.whole, term=state.term)
-        replicated = state if self.is_replicated(host.name, store.stated) else None
+        is_written = host.machine is not None and state is host.machine.slot_state  # A loaded state does not count.
+        replicated = state if is_written and self.is_replicated(host.name, store.stated) else None
         syncs = sum(
             other.linked == host.name and not self.is_offered(other) for other in map(self.stores.get, self.up())
         )

@@ -76,6 +76,10 @@ def test_a_move_to_a_restarted_primary_without_slots_ends_once_the_older_voter_i
     MixedLife(437537500).live()
 
 
+def test_a_restarted_target_without_slots_tells_an_older_source_that_it_has_not_taken_the_offer():
+    MixedLife(178506740).live()
+
+
 def test_a_primary_gets_no_lease_for_the_shard_that_it_led_on_its_older_disk():
     SmallLife(456715211).live()
 
