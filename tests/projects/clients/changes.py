@@ -115,7 +115,7 @@ KNOWN_CASES: Final = (
     ("phpredis", "replicas", CRASH, STEPS),
     ("phpredis", "replicas", FAILED, STEPS),
     ("phpredis", "replicas", SHORT_SCAN, STEPS),
-    ("redis-rb", "default", FAILED, ["remove-host", KILL]),
+    ("redis-rb", "default", FAILED, ["a rolling restart", "remove-host", KILL]),
     ("redis-rb old", "replicas", FAILED, STEPS),
     ("redis-rb old", "replicas", SHORT_SCAN, STEPS),
 )
