@@ -168,3 +168,14 @@ def test_slots_for_unnamed_clients_list_every_node_that_has_yet_to_follow_the_ne
 
     assert second_shard(whole_shards=True) == [b"b", b"f", b"d", b"e"]
     assert second_shard(whole_shards=False) == [b"b", b"f"]
+
+
+@pytest.mark.parametrize("whole_shards", [False, True])
+def test_slots_list_no_replica_without_an_address(whole_shards: bool) -> None:
+    """Another node has taken its port."""
+
+    def first_shard(view: ClusterView) -> list[bytes]:
+        return [node[2][:1] for node in slots_reply(view, SEEN, Settings(), whole_shards=whole_shards)[0][2:]]
+
+    assert first_shard(a_view()) == [b"a", b"c"]
+    assert first_shard(a_view().flag("c" * 40, on=NOADDR)) == [b"a"]

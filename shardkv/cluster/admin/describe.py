@@ -141,22 +141,25 @@ def former_slots_reply(view: ClusterView, settings: Settings, tls: bool) -> list
 def listed_replicas(view: ClusterView, seen: Seen, *, whole_shards: bool = False) -> list[tuple[NodeId, Node]]:
     """The replicas that CLUSTER SLOTS lists, each after its primary's ID.
 
-    Those that have failed, are loading, have no data or are stopping are left out: clients would send reads there.
+    Those that have failed, are loading or stopping, or have no data or no address are left out, because clients would
+    send reads there.
 
     Many clients read the map just after a failover, and keep it. So a shard that would have no replica lists one of its
     nodes that has yet to follow the new primary, as it would with Redis. With ``whole_shards``, a shard lists all of
     those nodes, and its stopping ones too.
     """
     nodes = view.nodes.values()
-    running = [node for node in nodes if not (node.slots or node.failing or _is_loading(node, seen))]
-    running = [node for node in running if whole_shards or not _is_leaving(node, seen)]
+    running = [node for node in nodes if not (node.slots or node.failing or node.flags & NOADDR)]
+    running = [
+        node for node in running if not _is_loading(node, seen) and (whole_shards or not _is_leaving(node, seen))
+    ]
     listed = [(node.primary, node) for node in running if node.primary]
     with_replica = {primary for primary, _ in listed}
     owners = {node.shard_id: node.id for node in nodes if node.slots and node.shard_id}
     for node in running:
         # A forced failover may have replaced a primary that is dead, and not yet marked as failed.
         is_reached = node is view.me or _is_leaving(node, seen) or _answers(seen.get(node.id, _UNHEARD))
-        owner = owners.get(node.shard_id) if is_reached and not node.flags & NOADDR else None
+        owner = owners.get(node.shard_id) if is_reached else None
         if owner and owner != node.primary and (whole_shards or owner not in with_replica):
             listed.append((owner, node))
             with_replica.add(owner)
