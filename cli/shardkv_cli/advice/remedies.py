@@ -22,7 +22,7 @@ from ..survey.verdicts import Verdict, how_to_reach, verdict_on, was_reset
 from .findings import Advice, Finding
 from .stale_nodes import stale_nodes
 
-_BAN: Final = "After CLUSTER FORGET, a node can join again only when its ban has ended."
+_BAN: Final = "(a node that was forgotten can join only when its ban has ended)"
 
 
 def remedy(finding: Finding, seen: Survey) -> Advice:
@@ -85,8 +85,8 @@ def for_lost_node(seen: Survey, node: NodeReport) -> Advice:
     if node.is_stopping:
         return _wait(seen, f"{node.address} is shutting down. Start it again when it has stopped.")
     if node.failure is None or "handshake" in node.line.flags:
-        step = _wait(seen, f"The other nodes must reach the bus port {node.line.bus_port} of {node.address}.")
-        return step if node.failure is None else step.after(_BAN)
+        ban = "" if node.failure is None else f" {_BAN}"
+        return _wait(seen, f"The other nodes must reach the bus port {node.line.bus_port} of {node.address}{ban}.")
     if running := [each for each in (node, *absent_nodes(seen)) if verdict_on(seen, each) is Verdict.MAY_RUN]:
         step = _for_refusal(seen, running[0]) if running[0].has_disk_fault else Advice(how_to_reach(running[0]))
         return step.after(f"No node is given up while {running[0].address} may be running:")
@@ -161,7 +161,7 @@ def _for_strangers(seen: Survey, node: NodeReport, unknown: NodeReport) -> Advic
     ip = unknown.ip if unknown.failure is None else ""  # CLUSTER MEET takes no host name.
     place = Address(ip or unknown.address.host, unknown.address.port)
     command = redis_cli_command(node.address, *Member(unknown.line.id, place, unknown.line.bus_port).meeting)
-    return Advice(f"Introduce {node.address} to the nodes that it does not know", command).after(_BAN)
+    return Advice(f"Introduce {node.address} to the nodes that it does not know {_BAN}", command)
 
 
 def _for_unlinked_replica(seen: Survey, node: NodeReport) -> Advice:
