@@ -282,7 +282,10 @@ class Cluster(Table, title="cluster"):
         Integer(0, LONG_MAX), 60, "Seconds before a node removed by CLUSTER FORGET can be added again."
     )
     cluster_manual_failover_timeout = Option(
-        Integer(1), 5000, "Timeout of CLUSTER FAILOVER, in milliseconds. Writes are paused during the failover."
+        Integer(1),
+        5000,
+        "Timeout of CLUSTER FAILOVER, in milliseconds. Writes are paused during the failover. Give all nodes the same "
+        "value, because a replica with a longer one can be elected after its primary has resumed its writes.",
     )
     cluster_config_save_behavior = Option(
         Choice("sync", "best-effort"),
