@@ -115,9 +115,11 @@ KNOWN_CASES: Final = (
     ("phpredis", "replicas", CRASH, STEPS),
     ("phpredis", "replicas", FAILED, STEPS),
     ("phpredis", "replicas", SHORT_SCAN, STEPS),
+    ("redis-py old", "replicas", SHORT_SCAN, ["add-host", "remove-host"]),
     ("redis-rb", "default", FAILED, ["a rolling restart", "remove-host", KILL]),
     ("redis-rb old", "replicas", FAILED, STEPS),
     ("redis-rb old", "replicas", SHORT_SCAN, STEPS),
+    ("valkey-py", "replicas", SHORT_SCAN, ["add-host", "remove-host"]),
 )
 
 
