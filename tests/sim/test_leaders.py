@@ -213,7 +213,7 @@ def test_a_replaced_target_takes_no_slot_after_its_shard_has_been_emptied(seed):
     core, slots = world.machine("n1")._core, world.view("n1").me.slots
     isolate(world, "n1")
     world.wait(2 * NODE_TIMEOUT)
-    core.succession.begin_taking(1 << SLOT, [world.id("n0")])
+    core.succession.begin_taking(1 << SLOT, [world.id("n0")], core.view.current_epoch)
     core.set_view(core.view.assign(world.id("n2"), slots).follow(world.id("n4"), world.id("n2")))
     world.wait(2 * NODE_TIMEOUT)
     assert not world.view("n1").me.slots

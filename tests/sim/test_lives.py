@@ -80,6 +80,10 @@ def test_a_restarted_target_without_slots_tells_an_older_source_that_it_has_not_
     MixedLife(178506740).live()
 
 
+def test_a_successor_takes_the_arriving_slot_although_it_has_not_heard_of_the_offer():
+    SmallLife(140884506).live()
+
+
 def test_a_primary_gets_no_lease_for_the_shard_that_it_led_on_its_older_disk():
     SmallLife(456715211).live()
 
