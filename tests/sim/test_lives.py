@@ -84,6 +84,10 @@ def test_a_successor_takes_the_arriving_slot_although_it_has_not_heard_of_the_of
     SmallLife(140884506).live()
 
 
+def test_a_replica_does_not_follow_a_primary_with_an_older_disk_into_another_shard():
+    SmallLife(140884707).live()
+
+
 def test_a_primary_gets_no_lease_for_the_shard_that_it_led_on_its_older_disk():
     SmallLife(456715211).live()
 

@@ -72,7 +72,9 @@ def _has_forgotten(view: ClusterView, leader: Node, header: Header) -> bool:
         return False
     slots, claimed = leader.slots & ~view.unclaimed, unpack_bitmap(header.slots)
     if header.shard_id != leader.shard_id:
-        return bool(slots & ~claimed if header.config_epoch > leader.config_epoch else slots)
+        # A replica's header proves no move, because its older disk may give these slots to its primary.
+        is_later_claim = header.flags & MASTER and header.config_epoch > leader.config_epoch
+        return bool(slots & ~claimed if is_later_claim else slots)
     if header.leader is not None and header.leader > view.leaders[leader.shard_id]:
         return False
     lacks_slots = not claimed and header.config_epoch == leader.config_epoch and slots & ~view.uncertain
