@@ -213,7 +213,7 @@ def test_a_replaced_target_takes_no_slot_after_its_shard_has_been_emptied(seed):
     core, slots = world.machine("n1")._core, world.view("n1").me.slots
     isolate(world, "n1")
     world.wait(2 * NODE_TIMEOUT)
-    core.succession.begin_taking(1 << SLOT, [world.id("n0")], core.view.current_epoch)
+    core.succession.begin_taking(1 << SLOT, [world.id("n0")])
     core.set_view(core.view.assign(world.id("n2"), slots).follow(world.id("n4"), world.id("n2")))
     world.wait(2 * NODE_TIMEOUT)
     assert not world.view("n1").me.slots
@@ -377,6 +377,26 @@ def test_a_late_answer_to_an_earlier_manual_failover_starts_no_election(seed):
     assert world.machine("n1")._core.manual.target is None
     world.drops = None
     world.until(lambda: world.writer() == "n1", 1.5, "the repeated request is answered")
+
+
+@pytest.mark.parametrize("quorum", [True, False])
+def test_a_voter_that_missed_the_move_of_a_last_slot_elects_its_former_owner_in_the_new_shard(seed, quorum):
+    """Only n0 itself tells n2 of the move, because n1 and n3 are down."""
+    world = MigratingWorld(6, seed, node_timeout=NODE_TIMEOUT, migration_barrier=9, quorum=quorum)
+    world.form_shards(3, 1)
+    give_voters(world, "n0", "n1", "n2")
+    world.wait(3)
+    world.crash("n2", "n4")
+    world.until(lambda: world.serving(THIRD) == ["n5"], 20, "n5 takes over")
+    world.wait(4 * NODE_TIMEOUT)
+    assert world.order("n1", doubt(world, offer(world, world.view("n0").me.slots, "n0", "n1"), "n0")) == OK
+    world.until(lambda: not world.view("n0").me.slots, 20, "n0 is empty")
+    world.wait(3)
+    assert world.order("n0", Replicate(world.id("n1"), empty=True)) == OK
+    world.wait(5)
+    world.crash("n1", "n3")
+    world.restart("n2", "n4")
+    world.until(lambda: all(map(world.serving, (SLOT, SECOND, THIRD))), 30, "all slots are served")
 
 
 def test_the_nodes_conf_of_an_earlier_version_names_the_owners_as_leaders(pairs):

@@ -80,7 +80,7 @@ def test_a_restarted_target_without_slots_tells_an_older_source_that_it_has_not_
     MixedLife(178506740).live()
 
 
-def test_a_successor_takes_the_arriving_slot_although_it_has_not_heard_of_the_offer():
+def test_fix_assigns_an_arriving_slot_whose_offer_the_successor_has_not_heard_of():
     SmallLife(140884506).live()
 
 

@@ -18,7 +18,6 @@ FIELD: Final = b"shardkv-slots"
 _OFFERED: Final = "offered"
 _BY_SLOT: Final = ("migrating", "importing")
 _BY_NODE: Final = ("left", "taking", "taken")
-_EPOCHS: Final = ("term", "taking_epoch")
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,8 +25,7 @@ class SlotState:
     """A primary's config epoch, slots and migrations. The fields mean the same as in its view.
 
     ``left`` has the slots that the primary has lost, by new owner. ``taking`` has the slots that it is about to take,
-    by previous owner, and ``taking_epoch`` is the epoch in which it has decided that. ``term`` is the epoch since which
-    it leads its shard.
+    by previous owner. ``term`` is the epoch since which it leads its shard.
     """
 
     primary: NodeId
@@ -42,7 +40,6 @@ class SlotState:
     taken: Mapping[NodeId, int] = field(default_factory=dict)
     term: int = 0
     strays: int = 0
-    taking_epoch: int = 0
 
     def is_of(self, shard: str) -> bool:
         """Whether the data that end with this state belong to a shard. Every rule about copies asks here."""
@@ -56,7 +53,7 @@ class SlotState:
         """A map of the fields that are not empty. Readers skip those that they do not know."""
         fields: dict[str, Any] = {"primary": self.primary, "shard": self.shard, "epoch": self.epoch}
         fields["slots"] = list(ranges_of(self.slots))
-        fields |= {name: moves for name in (*_BY_SLOT, *_EPOCHS) if (moves := getattr(self, name))}
+        fields |= {name: moves for name in (*_BY_SLOT, "term") if (moves := getattr(self, name))}
         for name in _BY_NODE:
             if by_node := getattr(self, name):
                 fields[name] = {node: list(ranges_of(slots)) for node, slots in by_node.items()}
@@ -83,8 +80,7 @@ class SlotState:
             for name in _BY_NODE:
                 moves[name] = {str(node): _bitmap(ranges) for node, ranges in fields.get(name, {}).items()}
             moves["offers"], moves["strays"] = _offers(fields), _bitmap(fields.get("strays", []))
-            moves |= {name: _below(1 << 62, fields.get(name, 0)) for name in _EPOCHS}
-            epoch = _below(1 << 62, fields["epoch"])
+            epoch, moves["term"] = _below(1 << 62, fields["epoch"]), _below(1 << 62, fields.get("term", 0))
             return cls(str(fields["primary"]), str(fields["shard"]), epoch, _bitmap(fields["slots"]), **moves)
         except (ValueError, TypeError, KeyError, AttributeError) as error:
             raise Malformed(f"invalid slot state: {error}") from None

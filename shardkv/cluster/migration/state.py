@@ -21,11 +21,9 @@ class Succession:
     unsettled: bool = False
     left: Mapping[NodeId, int] = field(default_factory=dict)
     taking: Mapping[NodeId, int] = field(default_factory=dict)
-    taking_epoch: int = 0
 
-    def begin_taking(self, slots: int, previous: Iterable[NodeId], epoch: int) -> None:
-        """This primary is about to take slots from their previous owners. ``epoch`` is the current one."""
-        self.taking_epoch = epoch
+    def begin_taking(self, slots: int, previous: Iterable[NodeId]) -> None:
+        """This primary is about to take slots from their previous owners."""
         self.taking = {**self.taking, **{node: self.taking.get(node, 0) | slots for node in previous}}
 
     def end_taking(self) -> Mapping[NodeId, int]:

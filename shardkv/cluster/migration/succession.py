@@ -90,8 +90,7 @@ def _renew(core: Core) -> None:
             node: slots & ~me.slots for node, slots in core.succession.left.items() if slots & ~me.slots
         }
         moves = (view.migrating, view.importing, core.succession.left, view.offers, core.succession.taking, view.taken)
-        taking_epoch = core.succession.taking_epoch if core.succession.taking else 0
-        state = SlotState(me.id, me.shard_id, me.config_epoch, me.slots, *moves, term, view.strays, taking_epoch)
+        state = SlotState(me.id, me.shard_id, me.config_epoch, me.slots, *moves, term, view.strays)
         needed = core.needs_lease or view.importing or core.succession.taking or core.succession.state is not None
         if needed and state != core.succession.state:
             core.succession.state = state
@@ -181,9 +180,9 @@ def _succeed(core: Core, state: SlotState) -> None:
     A forced failover can promote a replica with an old state, so a certain claim in a later epoch beats the state. With
     quorum durability the previous owner of a taken slot loses it whatever its epoch."""
     view = core.view
-    owned = state.slots & ~_claimed_after(view, state.epoch)
-    taking = reduce(or_, state.taking.values(), 0) & ~_claimed_after(view, max(state.epoch, state.taking_epoch))
-    view = view.assign(view.myself, (owned | taking) & ~bitmap_of(state.migrating))
+    later = sum(node.slots for node in view.nodes.values() if node.config_epoch > state.epoch) & ~view.uncertain
+    stated = reduce(or_, state.taking.values(), state.slots)
+    view = view.assign(view.myself, stated & ~later & ~bitmap_of(state.migrating))
     for node, slots in (*state.taken.items(), *state.taking.items()):
         if node in core.peers and (previous := view.successor_of(view.nodes[node])).id != view.myself:
             core.log("verbose", f"Continuing the handover of slots from {node}")
@@ -197,11 +196,6 @@ def _succeed(core: Core, state: SlotState) -> None:
     core.strays.inherit(state.strays)
     core.succession.left = state.left
     inherit_offers(core, state.offers)
-
-
-def _claimed_after(view: ClusterView, epoch: int) -> int:
-    """Return the slots that a primary claims with certainty in a later epoch."""
-    return sum(node.slots for node in view.nodes.values() if node.config_epoch > epoch) & ~view.uncertain
 
 
 # Headers ------------------------------------------------------------------------------------------------------------

@@ -49,7 +49,7 @@ def take_offer(core: Core, order: TakeSlots) -> Reply:
     if order.number:
         del core.accepted[order.number]
         core.set_view(core.view.in_epoch(max(core.view.current_epoch, order.epoch)))
-        core.succession.begin_taking(order.slots, [order.source], core.view.current_epoch)
+        core.succession.begin_taking(order.slots, [order.source])
     else:
         take_without_offer(core, order.slots, [order.source])
     return OK
@@ -82,7 +82,7 @@ def speaks_for_shard(core: Core) -> bool:
 def take_without_offer(core: Core, slots: int, previous: Iterable[NodeId]) -> None:
     """Take slots from their ``previous`` owners, for CLUSTER SETSLOT NODE and for sources before 0.8.0. This waits only
     for the replicas of an in-sync set."""
-    core.succession.begin_taking(slots, previous, core.view.current_epoch)
+    core.succession.begin_taking(slots, previous)
     if not core.settings.quorum or (core.replies.order.copies == () and not core.succession.unsettled):
         complete_taking(core)
 

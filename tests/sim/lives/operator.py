@@ -173,14 +173,14 @@ class Operator:
     def is_busy(self):
         return bool(self.moves or self._joining)
 
-    def assign_free_slots(self):
-        """Do what ``fix`` does. With the default durability, a replica that was forced to take over may lack a slot
-        that has arrived in its shard, and that slot's keys are lost."""
+    def assign_free_slots(self, keys):
+        """Do what ``fix`` does for the slots of these keys. With the default durability, a successor may lack a slot
+        that has arrived in its shard (docs/moving-slots.md)."""
         world, views = self.world, [self.world.view(name) for name in self._reachable()]
         if len(views) < len(self.places) or self.moves or any(view.offers or view.taken for view in views):
             return
         owners = [name for name in self.places if world.machine(name).standing.phase is Phase.SERVING]
-        for key in world.keys:
+        for key in keys:
             if owners and not any(view.me.slots >> key & 1 for view in views):
                 world.note(f"fix assigns slot {key} to {owners[0]}")
                 world.excused.update(each.value for each in world.operations if each.key == key)

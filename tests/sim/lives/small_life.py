@@ -60,14 +60,15 @@ class SmallLife(Life):
     def _recover(self):
         self._await_health()
         self._check_writes()
-        self.world.forced_past_a_handover, self.world.taken_back = set(), 0
+        self.world.forced_past_a_handover, self.world.taken_back, self.world.declined = set(), 0, 0
         if not self.world.shape.quorum:
             self.operator.delete_leftovers()
 
     def _troubles(self):
         yield from self.files.repair()
-        if self.world.forced_past_a_handover:
-            self.operator.assign_free_slots()
+        world = self.world
+        lacking = [key for key in world.keys if world.forced_past_a_handover or world.declined >> key & 1]
+        self.operator.assign_free_slots(lacking)
         yield from super()._troubles()
 
     def _replace_a_disk(self):

@@ -90,6 +90,7 @@ class LivingWorld(MigratingWorld):
         self.excused = set()  #: the acknowledged writes that the default durability may lose
         self.dissolved = set()  #: the shards whose last primary has left them, because it had no slots
         self.forced_past_a_handover = set()  #: these successors may lack the keys of slots that had arrived
+        self.declined = 0  #: the arriving slots that a successor has not claimed (docs/moving-slots.md)
         self.taken_back = 0  #: the slots that a forced successor and their new owner may both serve
         self.on_milestone = lambda name: None  #: called when a node's slots, role, vote or copy have changed
         self.no_stream_until = defaultdict(float)  #: by node, until when it can neither replicate nor be replicated
@@ -382,6 +383,8 @@ class LivingWorld(MigratingWorld):
             if is_forced and core.data.offset < self._fence_of(before.primary):
                 self.forced_past_a_handover.add(host.name)
                 self._excuse_slots_taken_back(host.name)
+            if state is not None and not self.shape.quorum:
+                self.declined |= sum(state.taking.values()) & ~me.slots
             self._excuse_what_it_lacks(host.name)
         has_left = me.shard_id != before.shard_id and before.is_primary and me.is_replica
         if has_left and self._was_empty(host.name, before):
