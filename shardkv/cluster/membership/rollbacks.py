@@ -6,7 +6,7 @@ it and lose their data. So they ignore it. It then fails like a silent primary, 
 replica has taken over.
 
 A node that has missed the news may take a leader for rolled back after it has left an emptied shard. That ends when the
-node hears from the new owners of the slots.
+node hears from the new owners of the slots, or suspects the new owner that this leader now replicates.
 
 An older disk may also say that its node has just taken a slot, and so should outbid the previous owner
 (``slot_claims.py``). A node that has since heard it without that slot, in a later epoch, tells it that this is over.
@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING
 from ..bus.messages import Header
 from ..peers import Peer
 from ..releases import release_of
-from ..topology.nodes import MASTER, Node, unpack_bitmap
+from ..topology.nodes import FAILING, MASTER, Node, unpack_bitmap
 from ..topology.view import ClusterView
 from ..voters.records import NO_LIST
 
@@ -72,8 +72,9 @@ def _has_forgotten(view: ClusterView, leader: Node, header: Header) -> bool:
         return False
     slots, claimed = leader.slots & ~view.unclaimed, unpack_bitmap(header.slots)
     if header.shard_id != leader.shard_id:
-        # A replica's header proves no move, because its older disk may give these slots to its primary.
-        is_later_claim = header.flags & MASTER and header.config_epoch > leader.config_epoch
+        # A replica's older disk may give these slots to its primary, so its word counts only if that primary is silent.
+        primary = view.nodes.get(header.primary or "")
+        is_later_claim = header.config_epoch > leader.config_epoch and (primary is None or primary.flags & FAILING)
         return bool(slots & ~claimed if is_later_claim else slots)
     if header.leader is not None and header.leader > view.leaders[leader.shard_id]:
         return False
