@@ -285,7 +285,8 @@ class Cluster(Table, title="cluster"):
         Integer(1),
         5000,
         "Timeout of CLUSTER FAILOVER, in milliseconds. Writes are paused during the failover. Give all nodes the same "
-        "value, because a replica with a longer one can be elected after its primary has resumed its writes.",
+        "value. A replica with a longer one can be elected after its primary has resumed its writes, which are then "
+        "lost unless durability is quorum.",
     )
     cluster_config_save_behavior = Option(
         Choice("sync", "best-effort"),
