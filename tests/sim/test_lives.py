@@ -88,6 +88,10 @@ def test_a_replica_does_not_follow_a_primary_with_an_older_disk_into_another_sha
     SmallLife(140884707).live()
 
 
+def test_a_replica_that_was_cut_off_may_lack_a_key_that_was_written_later_and_has_moved():
+    SmallLife(135565848).live()
+
+
 def test_a_primary_gets_no_lease_for_the_shard_that_it_led_on_its_older_disk():
     SmallLife(456715211).live()
 

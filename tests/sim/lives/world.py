@@ -194,10 +194,16 @@ class LivingWorld(MigratingWorld):
             for primary in self.serving(key):
                 first = self.values(primary, key)[:1]
                 if first and first not in self._lasting:
-                    mates = (name for name in self.hosts if self.shard_of(name) == self.shard_of(primary))
-                    self._lasting |= {first} if all(self.values(name, key)[:1] == first for name in mates) else set()
+                    copies = self._copies_of(key, primary)
+                    self._lasting |= {first} if all(self.values(name, key)[:1] == first for name in copies) else set()
                 elif first and (blind := [name for name in replicas if self._answers_nil(name, key)]):
                     raise Violation(f"missing: the replica {blind[0]} answers nil for key {key}")
+
+    def _copies_of(self, key, primary):
+        """The nodes of the key's shard, and those whose data are from before the key's slot left theirs."""
+        for name, store in self.stores.items():
+            if self.shard_of(name) == self.shard_of(primary) or (store.state and store.state.slots >> key & 1):
+                yield name
 
     def _answers_nil(self, name, key):
         host = self.hosts[name]
