@@ -80,6 +80,10 @@ def test_a_restarted_target_without_slots_tells_an_older_source_that_it_has_not_
     MixedLife(178506740).live()
 
 
+def test_a_replica_takes_no_slot_that_its_primary_has_declined_after_a_restart_among_older_nodes():
+    MixedLife(988162100).live()
+
+
 def test_fix_assigns_an_arriving_slot_whose_offer_the_successor_has_not_heard_of():
     SmallLife(140884506).live()
 

@@ -91,12 +91,19 @@ def _renew(core: Core) -> None:
         }
         moves = (view.migrating, view.importing, core.succession.left, view.offers, core.succession.taking, view.taken)
         state = SlotState(me.id, me.shard_id, me.config_epoch, me.slots, *moves, term, view.strays)
-        needed = core.needs_lease or view.importing or core.succession.taking or core.succession.state is not None
-        if needed and state != core.succession.state:
+        if _needs_state(core) and state != core.succession.state:
             core.succession.state = state
     core.succession.unsettled = (
         silent or awaited is None or (bool(awaited) and core.data.replicated is not core.succession.state)
     )
+
+
+def _needs_state(core: Core) -> bool:
+    """Whether this primary writes slot states. A restart ends its decision to take slots. If its data end with such a
+    decision, it must say so, or a replica that is elected later would take those slots."""
+    was_taking = core.data.slot_state is not None and core.data.slot_state.taking
+    is_receiving = core.view.importing or core.succession.taking or was_taking
+    return bool(core.needs_lease or is_receiving or core.succession.state is not None)
 
 
 def _term(core: Core) -> int:
