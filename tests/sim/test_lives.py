@@ -84,6 +84,10 @@ def test_a_replica_takes_no_slot_that_its_primary_has_declined_after_a_restart_a
     MixedLife(988162100).live()
 
 
+def test_a_takeover_separates_an_older_successor_and_its_predecessor_that_replicate_each_other():
+    MixedLife(988162290).live()
+
+
 def test_fix_assigns_an_arriving_slot_whose_offer_the_successor_has_not_heard_of():
     SmallLife(140884506).live()
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from shardkv.cluster.bus.messages import MfStart, Pong
+from shardkv.cluster.orders import Failover
 from shardkv.cluster.phases import ReasonCode
 from shardkv.cluster.releases import Release
 from tests.sim.lives.small_life import SmallLife
@@ -18,7 +19,7 @@ from tests.sim.lives.world import LivingWorld
 
 
 def as_of_older_release(message):
-    header = replace(message.header, version=Release.V0_8, leader=None, given_up=None, paused_for=None)
+    header = replace(message.header, version=Release.V0_8, leader=None, given_up=None, requested_until=None)
     newer_fields = {Pong: {"later_leader": None, "open_vote": 0}, MfStart: {"until": None}}
     return replace(message, header=header, **newer_fields.get(type(message), {}))
 
@@ -87,7 +88,16 @@ class MixedLife(SmallLife):
     def _troubles(self):
         if any(map(self._awaits_an_upgrade, self.world.up())):
             self.world.upgrade(min(self.world.older))
+        for name in sorted(filter(self._replicates_its_replica, self.world.older)) if "force" in self.kinds else ():
+            self.world.upgrade(name)
+            self.world.after(self.world.shape.node_timeout, self.world.order, name, Failover(takeover=True))
         yield from super()._troubles()
+
+    def _replicates_its_replica(self, name):
+        """Whether an older primary has yielded to a node that it had replaced, and that has stepped down too. The
+        manual tells the operator to upgrade it, and to let it take over (docs/older-releases.md)."""
+        world, me = self.world, self.world.last_view(name).me
+        return any(me.primary == world.id(other) and world.view(other).me.primary == me.id for other in world.up())
 
     def _awaits_an_upgrade(self, name):
         """Whether a restarted primary has got its first slots, and asks a replica to take over that older electors
