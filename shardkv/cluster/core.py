@@ -442,7 +442,7 @@ class Core:
             self.data.keys,
             leader := view.leaders.get(me.shard_id),
             mflags,
-            self.manual.replica_until,
+            self.manual.requested_until,
             self.fence.offset,
             self.position,
             self.settings,
@@ -491,7 +491,7 @@ class Core:
                 leader=leader,
                 fence=self.fence.offset,
                 given_up=_checksum(view.given_up),
-                paused_for=self.manual.replica_until,
+                requested_until=self.manual.requested_until,
             )
         return last.header
 

@@ -149,10 +149,7 @@ def listed_replicas(view: ClusterView, seen: Seen, *, whole_shards: bool = False
     those nodes, and its stopping ones too.
     """
     nodes = view.nodes.values()
-    running = [node for node in nodes if not (node.slots or node.failing or node.flags & NOADDR)]
-    running = [
-        node for node in running if not _is_loading(node, seen) and (whole_shards or not _is_leaving(node, seen))
-    ]
+    running = [node for node in nodes if _can_be_read(node, seen) and (whole_shards or not _is_leaving(node, seen))]
     listed = [(node.primary, node) for node in running if node.primary]
     with_replica = {primary for primary, _ in listed}
     owners = {node.shard_id: node.id for node in nodes if node.slots and node.shard_id}
@@ -164,6 +161,11 @@ def listed_replicas(view: ClusterView, seen: Seen, *, whole_shards: bool = False
             listed.append((owner, node))
             with_replica.add(owner)
     return listed
+
+
+def _can_be_read(node: Node, seen: Seen) -> bool:
+    """Whether a node without slots could answer a client that reads from replicas."""
+    return not (node.slots or node.failing or node.flags & NOADDR or _is_loading(node, seen))
 
 
 def _answers(heard: Liveness) -> bool:

@@ -104,9 +104,9 @@ class Header:
     metrics_port: int = 0
     given_up: int | None = None
     """A checksum of the IDs that the sender has given up (``given_up.py``). Versions before 0.10.0 do not send it."""
-    paused_for: float | None = None
-    """``MfStart.until`` of the failover for which the sender pauses its writes. It is None if the sender or that
-    replica runs a version before 0.12.0."""
+    requested_until: float | None = None
+    """``MfStart.until`` of the failover for which the sender pauses its writes. It is None without a pause, and if
+    the sender or that replica runs a version before 0.12.0."""
 
 
 @dataclass(slots=True)

@@ -136,7 +136,7 @@ def receive_mfstart(core: Core, replica: Peer, request: MfStart) -> None:
     elif request.until is None and not manual.paused:
         return  # An older replica repeats its request until it has the final offset, so this is no new failover.
     seconds = timeout if request.until is None else min(request.until - request.sent, timeout)
-    manual.replica_until = request.until
+    manual.requested_until = request.until
     manual.until = max(manual.until or 0.0, core.now + seconds + ELECTION_ROUND)
     # The first Progress without a transfer under way has the final offset, and sets PAUSED.
     core.out.append(PauseWrites(PAUSE_LIFE * timeout))
@@ -189,7 +189,7 @@ def receive_paused(core: Core, header: Header) -> None:
             core.log("warning", "Manual failover aborted: the primary has resumed its writes.")
             reset_manual_failover(core)
         return
-    if header.paused_for not in (None, core.manual.until):
+    if header.requested_until not in (None, core.manual.until):
         return  # That pause is for another failover, and the primary may have written since.
     core.manual.paused_until = min(core.manual.until, core.now + STILL_PAUSED)
     if core.manual.target is None:

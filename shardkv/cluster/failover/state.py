@@ -118,7 +118,7 @@ class ManualFailover:
     # ---- the primary
     pausing_for: NodeId | None = None
     pausing_since: float = 0.0
-    replica_until: float | None = None
+    requested_until: float | None = None
     """When that replica's failover times out, on its own clock. By this it recognizes the answer to its request."""
     successor_process: int = 0
     """The process of that replica, which forgets the failover if it restarts."""
@@ -138,7 +138,7 @@ class ManualFailover:
         """End the manual failover, on either side. Its election ends too, because the primary may be writing again."""
         if self.ordered:
             election.withdraw()
-        self.until = self.target = self.pausing_for = self.replica_until = None
+        self.until = self.target = self.pausing_for = self.requested_until = None
         self.insist_at, self.paused_until = 0.0, -inf
         self.ordered = self.paused = False
 

@@ -73,6 +73,7 @@ def _has_forgotten(view: ClusterView, leader: Node, header: Header) -> bool:
     slots, claimed = leader.slots & ~view.unclaimed, unpack_bitmap(header.slots)
     if header.shard_id != leader.shard_id:
         # A replica's older disk may give these slots to its primary, so its word counts only if that primary is silent.
+        # A primary's header names no primary, and so its own claim always counts.
         primary = view.nodes.get(header.primary or "")
         is_later_claim = header.config_epoch > leader.config_epoch and (primary is None or primary.flags & FAILING)
         return bool(slots & ~claimed if is_later_claim else slots)
