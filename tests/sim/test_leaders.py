@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from shardkv.cluster.admin.describe import shards_reply
-from shardkv.cluster.bus.messages import PAUSED, UNCONFIRMED, AuthRequest, MfStart, Ping, Receipt, SyncAck
+from shardkv.cluster.bus.messages import PAUSED, UNCONFIRMED, AuthRequest, LeaseRequest, MfStart, Ping, Receipt, SyncAck
 from shardkv.cluster.events import Received
 from shardkv.cluster.failover import comparison, manual_failover
 from shardkv.cluster.orders import BumpEpoch, Failover, ForgetNode, GiveSlots, Replicate
@@ -328,6 +328,26 @@ def test_of_two_manual_failovers_at_once_only_one_is_served(seed):
         world.wait(0.2)
         assert sum("election won" in line for host in world.hosts.values() for line in host.logs) <= 1
         world.until(world.writer, 10, "one node serves")
+
+
+def test_no_successor_serves_beside_a_primary_whose_only_lease_is_from_its_votes(seed):
+    world = one_shard(seed)
+    world.drop(LeaseRequest)
+    world.order("n1", Failover())
+    world.until(lambda: world.writer() == "n1", 0.2, "n1 serves", 0.001)
+    follows(world, "n2", "n1")
+    isolate(world, "n1")
+    world.drops = None
+    world.order("n2", Failover(force=True))
+    world.until(lambda: world.writer() == "n2", 3, "n2 serves", 0.01)
+
+
+def test_a_manual_failover_does_not_wait_for_the_votes_of_the_last_one_to_end(seed):
+    world = one_shard(seed)
+    for name in ("n1", "n2"):
+        world.order(name, Failover())
+        world.wait(0.3)
+        assert world.writer() == name
 
 
 @pytest.mark.parametrize("interval", [2, 5.2])

@@ -88,6 +88,10 @@ def test_a_takeover_separates_an_older_successor_and_its_predecessor_that_replic
     MixedLife(988162290).live()
 
 
+def test_a_replica_that_takes_the_winner_of_a_manual_failover_for_failed_does_not_serve_beside_it():
+    Life(447501320).live()
+
+
 def test_fix_assigns_an_arriving_slot_whose_offer_the_successor_has_not_heard_of():
     SmallLife(140884506).live()
 

@@ -370,6 +370,8 @@ def _refusal(core: Core, request: AuthRequest) -> str:
         return "it has missed a handover of slots. CLUSTER FAILOVER FORCE takes over regardless"
     if forced and (reason := _backs_a_predecessor(core, primary, candidate)):
         return reason
+    if _may_serve_on_my_vote(core, primary) and not _backs_another(core, primary, candidate):
+        return "I recently voted for its primary"
     if _voted_for_another(core, primary.id, candidate):
         return "I recently voted for another replica of its primary"
     if (owner := outranking_owner(core, header)) is not None:
@@ -386,6 +388,14 @@ def _backs_a_predecessor(core: Core, primary: Node, candidate: NodeId) -> str:
     no earlier primary still has a lease."""
     is_another = core.view.voter_list.ids and _backs_another(core, primary, candidate)
     return _backs_another(core, primary, primary.id) if is_another else ""
+
+
+def _may_serve_on_my_vote(core: Core, primary: Node) -> bool:
+    """Whether this node's vote in a manual failover still counts as the primary's first lease (``_count``). Until the
+    primary has a real one from this node, nothing else would keep a successor from serving beside it."""
+    votes, shard = core.as_id.votes, primary.shard_id
+    is_running = core.now < votes.running_until.get(shard, 0.0)
+    return bool(core.view.voter_list.ids) and is_running and votes.last_votes[shard][1] == primary.id
 
 
 def _has_more_data(core: Core, primary: NodeId, header: Header) -> str:
