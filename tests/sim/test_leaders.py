@@ -330,21 +330,23 @@ def test_of_two_manual_failovers_at_once_only_one_is_served(seed):
         world.until(world.writer, 10, "one node serves")
 
 
-def test_no_successor_serves_beside_a_primary_whose_only_lease_is_from_its_votes(seed):
-    world = one_shard(seed)
-    world.drop(LeaseRequest)
+@pytest.mark.parametrize(("node_timeout", "lost"), [(2.0, LeaseRequest), (0.3, ())])
+def test_no_forced_successor_serves_beside_a_primary_whose_votes_are_its_lease(seed, node_timeout, lost):
+    world = one_shard(seed, node_timeout=node_timeout)
+    world.drop(lost)
     world.order("n1", Failover())
-    world.until(lambda: world.writer() == "n1", 0.2, "n1 serves", 0.001)
-    follows(world, "n2", "n1")
+    world.wait(0.1)
+    assert world.writer() == "n1"
     isolate(world, "n1")
     world.drops = None
     world.order("n2", Failover(force=True))
     world.until(lambda: world.writer() == "n2", 3, "n2 serves", 0.01)
 
 
-def test_a_manual_failover_does_not_wait_for_the_votes_of_the_last_one_to_end(seed):
-    world = one_shard(seed)
-    for name in ("n1", "n2"):
+@pytest.mark.parametrize("successor", ["n0", "n2"])
+def test_a_manual_failover_does_not_wait_for_the_votes_of_the_last_one_to_end(seed, successor):
+    world = one_shard(seed, node_timeout=15)
+    for name in ("n1", successor):
         world.order(name, Failover())
         world.wait(0.3)
         assert world.writer() == name

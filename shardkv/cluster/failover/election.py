@@ -333,6 +333,7 @@ def _vote(core: Core, request: AuthRequest) -> None:
     ):
         core.election.candidacy = None  # it gives up its own election
     if primary is not None:
+        _keep_backing(core, core.view.nodes[primary.id])
         primary.vote.counts_until, primary.vote.candidate = max(until, primary.vote.counts_until), candidate
         if not request.header.mflags & FORCEACK:
             primary.vote.opposed_until = primary.vote.counts_until
@@ -370,7 +371,7 @@ def _refusal(core: Core, request: AuthRequest) -> str:
         return "it has missed a handover of slots. CLUSTER FAILOVER FORCE takes over regardless"
     if forced and (reason := _backs_a_predecessor(core, primary, candidate)):
         return reason
-    if _may_serve_on_my_vote(core, primary) and not _backs_another(core, primary, candidate):
+    if not forced and _seconds_on_my_vote(core, primary):
         return "I recently voted for its primary"
     if _voted_for_another(core, primary.id, candidate):
         return "I recently voted for another replica of its primary"
@@ -390,12 +391,19 @@ def _backs_a_predecessor(core: Core, primary: Node, candidate: NodeId) -> str:
     return _backs_another(core, primary, primary.id) if is_another else ""
 
 
-def _may_serve_on_my_vote(core: Core, primary: Node) -> bool:
-    """Whether this node's vote in a manual failover still counts as the primary's first lease (``_count``). Until the
-    primary has a real one from this node, nothing else would keep a successor from serving beside it."""
+def _seconds_on_my_vote(core: Core, primary: Node) -> float:
+    """Return for how long this node's vote in a manual failover still counts as the primary's lease (``_count``)."""
     votes, shard = core.as_id.votes, primary.shard_id
-    is_running = core.now < votes.running_until.get(shard, 0.0)
-    return bool(core.view.voter_list.ids) and is_running and votes.last_votes[shard][1] == primary.id
+    seconds = votes.running_until.get(shard, 0.0) - core.now
+    return seconds if seconds > 0 and core.view.voter_list.ids and votes.last_votes[shard][1] == primary.id else 0.0
+
+
+def _keep_backing(core: Core, primary: Node) -> None:
+    """Turn a vote that still counts as the primary's lease into a promise, before the next vote replaces it. The winner
+    of CLUSTER FAILOVER FORCE then gets no lease from this node while that primary may still serve."""
+    shard, seconds = primary.shard_id, _seconds_on_my_vote(core, primary)
+    if seconds and not _backs_another(core, primary, primary.id):
+        core.promises.give(shard, primary.id, core.view.elected_in(shard), core.now, seconds)
 
 
 def _has_more_data(core: Core, primary: NodeId, header: Header) -> str:
