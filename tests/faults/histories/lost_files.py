@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import tempfile
 import time
+from itertools import takewhile
 from pathlib import Path
 
 from tests.faults.storm import Storm
@@ -64,9 +65,11 @@ def _take_snapshot(server: Server, store: str) -> Path:
 
 
 def _obey_check(server: Server) -> bool:
-    """Return True if the cluster is healthy. Otherwise run the advised command, and raise AssertionError."""
+    """Return True if the cluster is healthy. Otherwise run the advised commands, without their alternatives, and raise
+    AssertionError."""
     checked = run_admin("check", _place(server))
-    for words in (line.split() for line in checked.stdout.splitlines() if checked.returncode):
+    lines = (line.split() for line in checked.stdout.splitlines() if checked.returncode)
+    for words in takewhile(lambda words: words[:1] != ["Or"], lines):
         if words[:1] == ["shardkv-admin"]:
             run_admin(*words[1:], "--yes")
         elif words[:1] == ["redis-cli"]:
