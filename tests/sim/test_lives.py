@@ -92,6 +92,10 @@ def test_a_replica_that_takes_the_winner_of_a_manual_failover_for_failed_does_no
     Life(447501320).live()
 
 
+def test_two_nodes_without_slots_that_replicate_each_other_can_join_another_shard():
+    SmallLife(677341541).live()
+
+
 def test_fix_assigns_an_arriving_slot_whose_offer_the_successor_has_not_heard_of():
     SmallLife(140884506).live()
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from shardkv.cluster.orders import Failover, ForgetNode, Replicate, ResetNode, SetVoters
-from shardkv.cluster.topology.nodes import FAILING, HANDSHAKE
+from shardkv.cluster.topology.nodes import ALL_SLOTS, FAILING, HANDSHAKE
 from shardkv.resp.replies import OK
 
 #: An operator gives the cluster so many node timeouts to replace a primary by itself.
@@ -151,10 +151,19 @@ class LostFiles:
             if view.me.primary == node.id and not node.slots and home.slots and node.shard_id != home.shard_id:
                 world.order(name, Replicate(home.id, empty=True))
 
+    def _separate_from_mate(self):
+        """In a shard without slots, a primary with an older disk can replicate its own replica. The manual tells the
+        operator to attach both to another primary (docs/reliability.md). ``_attach`` moves the second one."""
+        world, view = self.world, self.world.view(self._mate)
+        is_mutual = view.me.primary == world.id(self._victim) and view.my_shard_primary.primary == view.myself
+        if is_mutual and view.assigned == ALL_SLOTS:
+            world.order(self._mate, Replicate(view.holder(0), empty=True))
+
     def _attach(self):
         world, name = self.world, self._victim
         if not self._mate:
             return ""
+        self._separate_from_mate()
         primary = world.view(self._mate).my_shard_primary
         if world.shard_of(name) != primary.shard_id:
             world.order(name, Replicate(primary.id, empty=True))
