@@ -13,6 +13,10 @@ ends before the primary's lease. A voter keeps these rules:
 4. It does not vote in an automatic failover against a primary that it backs (``election.py``). Nor does it back a
    primary while its vote against that primary still counts. So a primary stops accepting writes before its replica
    stops receiving them.
+
+The winner of a manual failover has its votes as a first lease, for up to ``STILL_PAUSED``. A voter honours that when it
+votes again (``election.py``). With more than three voters, one that misses the next election can back the winner of
+CLUSTER FAILOVER FORCE during that time. This is the one exception to the first rule.
 """
 
 from __future__ import annotations
