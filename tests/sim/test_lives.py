@@ -96,6 +96,10 @@ def test_two_nodes_without_slots_that_replicate_each_other_can_join_another_shar
     SmallLife(677341541).live()
 
 
+def test_a_replica_is_moved_whose_primary_has_left_their_emptied_shard_and_then_lost_its_id():
+    SmallLife(183606397).live()
+
+
 def test_fix_assigns_an_arriving_slot_whose_offer_the_successor_has_not_heard_of():
     SmallLife(140884506).live()
 

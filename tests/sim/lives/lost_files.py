@@ -144,11 +144,11 @@ class LostFiles:
         return "a former ID is not forgotten" if gone else ""
 
     def _rehome_orphans(self, gone):
-        """The node had left an emptied shard before it lost its ID, and a replica of that shard has not heard so."""
+        """The node had left an emptied shard before it lost its ID, and a replica of that shard has not followed it."""
         world = self.world
         for name, node in gone if self._mate else ():
             view, home = world.view(name), world.view(self._mate).my_shard_primary
-            if view.me.primary == node.id and not node.slots and home.slots and node.shard_id != home.shard_id:
+            if view.me.primary == node.id and not node.slots and home.slots and view.me.shard_id != home.shard_id:
                 world.order(name, Replicate(home.id, empty=True))
 
     def _separate_from_mate(self):
