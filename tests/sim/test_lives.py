@@ -100,6 +100,10 @@ def test_a_replica_is_moved_whose_primary_has_left_their_emptied_shard_and_then_
     SmallLife(183606397).live()
 
 
+def test_a_new_primary_that_lacks_replicas_takes_no_write_to_an_importing_slot():
+    MixedLife(984567350).live()
+
+
 def test_fix_assigns_an_arriving_slot_whose_offer_the_successor_has_not_heard_of():
     SmallLife(140884506).live()
 
