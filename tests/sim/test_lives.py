@@ -104,6 +104,11 @@ def test_a_new_primary_that_lacks_replicas_takes_no_write_to_an_importing_slot()
     MixedLife(984567350).live()
 
 
+@pytest.mark.parametrize("life", [984567511, 340176559])
+def test_no_life_replaces_the_disk_with_the_only_copy_of_a_slot(life):
+    SmallLife(life).live()
+
+
 def test_fix_assigns_an_arriving_slot_whose_offer_the_successor_has_not_heard_of():
     SmallLife(140884506).live()
 

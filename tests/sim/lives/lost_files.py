@@ -55,10 +55,12 @@ class LostFiles:
                 world.order(other, ForgetNode(world.id(name)))
 
     def replace_disk(self, *, is_empty):
-        """Restart a node with an empty or an older disk. With quorum, all the others sometimes restart with it."""
+        """Restart a node with an empty or an older disk. With quorum, all the others sometimes restart with it.
+        A primary whose replicas have all left its shard is spared, because its disk has the only copy."""
         world, dice = self.world, self.dice
         primaries = [name for name in world.hosts if world.view(name).me.slots]
-        name = self._choose([*world.hosts, *primaries], "empty disk" if is_empty else "older disk")
+        names = [name for name in (*world.hosts, *primaries) if name not in primaries or self._mates_of(name)]
+        name = self._choose(names, "empty disk" if is_empty else "older disk")
         down = list(world.hosts) if world.shape.quorum and dice.random() < 0.2 else [name]
         snapshots = [each for each in self._snapshots[name] if each[0].myself == world.id(name)]
         can_elect = world.shape.has_voters or world.view(name).size > 2
