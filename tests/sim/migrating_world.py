@@ -191,7 +191,8 @@ class MigratingWorld(DurableWorld):
             raise Broken
         if self.now + host.skew >= host.machine.serves_until or self.stores[name].quorum_acks.order.refusal:
             raise Broken
-        if asker.write and not self._takes_writes(host):
+        lacks_replicas = self.stores[name].quorum_acks.waits and not self._takes_writes(host)
+        if asker.write and (self.now < host.paused_until or lacks_replicas):
             raise Broken
         refusal = route(view, host.settings, [slot], [b"key"], asker, lambda _: not self.values(name, key))
         if refusal is not None and not refusal.text.startswith("ASK"):
