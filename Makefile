@@ -3,7 +3,8 @@ SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
 
-PYTHON ?= python3
+# python-neo-lzf has no wheel for 3.15 yet, so .python-version prefers 3.14.
+PYTHON ?= $(shell for each in python3.14 python3.15 python3; do $$each -c '' 2>/dev/null && break; done; echo $$each)
 VENV := .venv
 BIN := $(VENV)/bin
 PIP_INSTALL := PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_ACTION=ignore PIP_NO_INPUT=1 $(BIN)/python -m pip install -qq
@@ -34,11 +35,11 @@ SOURCES := $(shell find shardkv nodes cli -name '*.pyx' -o -name '*.pxd' -o -nam
 BUILD_REQUIRES := import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["build-system"]["requires"])
 
 $(VENV)/.created: pyproject.toml
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
-	  { echo "shardkv needs Python 3.11 or later (make PYTHON=/path/to/python3.11 setup)" >&2; exit 1; }
+	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 14))' || \
+	  { echo "shardkv needs Python 3.14 or later: name it with PYTHON=/path/to/python3.14, or get it as docs/using.md says" >&2; exit 1; }
 	@echo "installing into $(VENV)"
 	@$(BIN)/python -c '' 2>/dev/null || $(PYTHON) -m venv --clear $(VENV) || \
-	  { echo "python3 -m venv failed (Debian package: python3-venv)" >&2; exit 1; }
+	  { echo "$(PYTHON) -m venv failed (Debian's own Python needs the package python3-venv)" >&2; exit 1; }
 	@$(PIP_INSTALL) --no-compile editables $$($(BIN)/python -c '$(BUILD_REQUIRES)')
 	@touch $@
 
@@ -56,8 +57,11 @@ $(VENV)/.compiled: hatch_build.py $(SOURCES) $(VENV)/.created
 $(VENV)/.group-%: $(VENV)/.installed
 	@echo "installing the packages for make $*"
 	@$(PIP_INSTALL) --no-compile 'pip>=25.1'
-	@$(PIP_INSTALL) --no-compile --group $*
+	@$(PIP_INSTALL) --no-compile $(GROUP_OPTIONS) --group $*
 	@touch $@
+
+# langchain-redis declares that it needs a Python before 3.14, but it works.
+$(VENV)/.group-search-libraries: private GROUP_OPTIONS := --only-binary :all: --ignore-requires-python
 
 .PHONY: install
 install: ## create .venv, install and compile shardkv
@@ -144,7 +148,7 @@ pythons: setup $(VENV)/.group-test-all ## the data plane and its property tests 
 	$(PYTEST) -n 2 tests/pythons/test_every_python.py $(ARGS)
 
 .PHONY: wheels
-wheels: tools $(VENV)/.group-test-all ## build and test this machine's wheels, into dist; ARGS="-k 3.13" for one
+wheels: tools $(VENV)/.group-test-all ## build and test this machine's wheels, into dist; ARGS="-k 3.15" for one
 	$(PYTEST) -m long tests/pythons/test_wheels.py $(ARGS)
 
 .PHONY: platforms
@@ -279,8 +283,3 @@ clean: ## remove build output, caches and .venv
 	@find shardkv nodes -name '*.so' -delete
 	@rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache build dist
 	@find . -name __pycache__ -type d -prune -exec rm -rf {} +
-
-# Earlier names of two targets.
-.PHONY: laws house
-laws: properties
-house: repository

@@ -7,8 +7,6 @@ code is written for gcc and clang. If there is a compiler, a module that does no
 ``python hatch_build.py`` compiles the modules whose sources have changed, and shows its progress.
 """
 
-from __future__ import annotations
-
 import argparse
 import gc
 import hashlib
@@ -75,7 +73,7 @@ SANITIZER_FLAGS: Final = [
 ]
 
 #: Processes that compile side by side.
-JOBS: Final = min(8, len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1)
+JOBS: Final = min(8, os.process_cpu_count() or 1)
 
 
 class BuildError(Exception):

@@ -7,7 +7,9 @@ hooks: [docs/site_hooks.py]
 exclude_docs: |
   site_hooks.py
   __pycache__
-not_in_nav: /source/
+not_in_nav: |
+  /source/
+  /CHANGELOG.md
 validation:
   omitted_files: warn
   absolute_links: warn
@@ -20,6 +22,13 @@ theme:
   features: [navigation.sections, navigation.footer, content.code.copy, search.highlight]
 # The theme would load Mermaid from the network, unless the page has it already.
 extra_javascript: [mermaid.min.js]
+extra:
+  polyfills: [site.js]  # These scripts run before the theme's, which sends the query of the page's address at once.
+extra_css: [site.css]
+
+plugins:
+  - search:
+      pipeline: [stemmer]  # The filter for common words would drop commands such as GET.
 
 markdown_extensions:
   - toc:
@@ -75,11 +84,9 @@ nav:
       - Further figures: further-figures.md
       - The import in detail: import.md
       - How a node behaves: node-behaviour.md
-      - A stop in detail: stopping.md
+      - How a node stops: stopping.md
       - Moving slots: moving-slots.md
-      - Forwarding on the own ports: own-ports.md
       - Interfaces: interfaces.md
-      - Older releases: older-releases.md
   - Internals:
       - Architecture: architecture.md
       - Contributing: contributing.md

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
         use_own_engines,
     )
 
-__version__ = "0.12.0"
+__version__ = "0.13.0"
 __all__ = [
     "AsyncConnection",
     "AsyncRedis",

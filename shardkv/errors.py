@@ -4,9 +4,9 @@ A ``ReplyError`` reports a client's mistake or the node's state. A failed ``asse
 by the node package. The texts match Redis's exactly, because programs depend on them.
 """
 
-from __future__ import annotations
-
 from typing import Final, Self
+
+from .utf8 import to_text
 
 #: What a module's code or a bug may raise without ending the node.
 FAULTS: Final = (Exception, SystemExit)
@@ -86,5 +86,5 @@ class WrongSubcommand(ReplyError):
     """A subcommand is unknown, or has arguments that it does not take. It is quoted as typed."""
 
     def __init__(self, container: str, subcommand: bytes) -> None:
-        shown = subcommand[:128].decode("utf-8", "surrogateescape")
+        shown = to_text(subcommand[:128])
         super().__init__(f"ERR unknown subcommand or wrong number of arguments for '{shown}'. Try {container} HELP.")

@@ -1,17 +1,13 @@
 """Decides whether compiled extension modules are used. Each has a Python version that takes its place otherwise."""
 
-from __future__ import annotations
-
 import os
 from importlib import import_module
 from importlib.util import resolve_name
-from typing import Annotated, Final, TypeAlias, TypeVar
-
-T = TypeVar("T")
+from typing import Annotated, Final
 
 #: Marks a field that compiled code reads or writes directly, without checking its type (``values/fields.h``). If you
 #: change such a field, ``make check`` names the compiled code that relies on it.
-SharedField: TypeAlias = Annotated[T, "compiled code accesses this field by its offset"]
+type SharedField[T] = Annotated[T, "compiled code accesses this field by its offset"]
 
 #: ``SHARDKV_PURE=1`` turns all extensions off. It is read once, because the two versions of a type must not be mixed.
 PURE: Final = os.environ.get("SHARDKV_PURE", "") not in ("", "0")

@@ -1,7 +1,5 @@
 """Fixtures that every test may use, and how random tests are run and reported."""
 
-from __future__ import annotations
-
 import gc
 import os
 import random
@@ -11,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
+from hypothesis.internal.conjecture import providers
 from shardkv_node.process.log_queue import WAIT_VARIABLE
 from shardkv_node.process.periodic import CHECK_VARIABLE
 from shardkv_testing.process import ServerProcess
@@ -25,6 +24,9 @@ settings.register_profile("dev", _common, max_examples=20)
 settings.register_profile("ci", _common, max_examples=30, derandomize=True)
 settings.register_profile("search", _common, max_examples=1000)
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "dev"))
+if settings().derandomize:
+    # Hypothesis also draws constants from the modules imported so far, and those depend on the order of the tests.
+    providers._get_local_constants = providers.Constants
 
 # Workers inherit the seed. Not as SHARDKV_SEED, which also overrides the fixed seeds of some tests.
 _drawn = os.environ.setdefault("SHARDKV_DRAWN_SEED", str(random.SystemRandom().randrange(1 << 32)))

@@ -21,13 +21,16 @@ jobs:
       SHARDKV_REQUIRE_NAMESPACES: "1"
     runs-on: ubuntu-24.04
     container:
-      image: python:3.11-bookworm
+      image: python:3.14-bookworm
       options: --privileged  # The tests of partitions make network namespaces.
     timeout-minutes: 360
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
       - run: apt-get update && apt-get install -y iproute2
       - run: make namespaces ${{ matrix.target }}

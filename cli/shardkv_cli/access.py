@@ -1,12 +1,10 @@
 """Connection settings of the tools (credentials, timeout, TLS) and their command-line options."""
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import wraps
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import click
 from click.core import ParameterSource
@@ -14,9 +12,8 @@ from shardkv_node.clients.pem import trouble, why
 
 from .address import places_named
 from .numbers import FloatRange
-from .shell_commands import remember_options
+from .shell_commands import redis_cli_options, remember_options
 
-R = TypeVar("R")
 HOW_TO_LOG_IN: Final = "give the password with --password or REDISCLI_AUTH, and its user with --user"
 
 
@@ -33,7 +30,7 @@ class Access:
     tls_switch: str = "--tls"  #: what turns its TLS on
 
 
-def access_options(command: Callable[..., R]) -> Callable[..., R]:
+def access_options[R](command: Callable[..., R]) -> Callable[..., R]:
     """Adds --password, --user, --timeout and the options of TLS to a click command, which gets them as one
     ``access: Access``. Settings in a node's URL also apply."""
 
@@ -81,9 +78,9 @@ def access_options(command: Callable[..., R]) -> Callable[..., R]:
             if place.password is not None and not _was_given("password"):
                 user, password = place.user, place.password
         context = tls_context(cacert, cert, key) if tls else None
-        files = {"--cacert": cacert, "--cert": cert, "--key": key} if tls else {}
-        words = (word for name, value in (files | {"--user": user}).items() if value for word in (name, value))
-        remember_options([*["--tls"] * tls, *words], ["--timeout", f"{timeout:g}"] * _was_given("timeout"))
+        remember_options(
+            redis_cli_options(user, cacert, cert, key, tls=tls), ["--timeout", f"{timeout:g}"] * _was_given("timeout")
+        )
         return command(*args, access=Access(password or None, user, timeout, context), **options)
 
     return with_access
@@ -105,7 +102,7 @@ def tls_context(cacert: str | None, cert: str | None, key: str | None) -> ssl.SS
     try:
         context = ssl.create_default_context(cafile=cacert)
         context.check_hostname = False
-        # From 3.13 on Python refuses a CA without a key usage, which redis-cli and the nodes accept.
+        # Python refuses a CA without a key usage, which redis-cli and the nodes accept.
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     except OSError as error:
         raise click.UsageError(f"TLS: {cacert}: {why(error)}") from error
@@ -117,12 +114,12 @@ def tls_context(cacert: str | None, cert: str | None, key: str | None) -> ssl.SS
     return context
 
 
-def wait_option(default: float, meaning: str) -> Callable[[Callable[..., R]], Callable[..., R]]:
+def wait_option[R](default: float, meaning: str) -> Callable[[Callable[..., R]], Callable[..., R]]:
     """Adds --wait, a positive number of seconds."""
     seconds = FloatRange(min=0, min_open=True)
     return click.option("--wait", type=seconds, default=default, show_default=True, metavar="SECONDS", help=meaning)
 
 
-def json_option(command: Callable[..., R]) -> Callable[..., R]:
+def json_option[R](command: Callable[..., R]) -> Callable[..., R]:
     """Adds --json, given to the command as ``as_json``."""
     return click.option("--json", "as_json", is_flag=True, help="Print one JSON document on stdout.")(command)

@@ -1,7 +1,5 @@
 """Parses node addresses: HOST:PORT, URLs, and the form in CLUSTER NODES."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from ipaddress import IPv6Address
@@ -22,6 +20,7 @@ _BETWEEN: Final = re.compile(r"[\s,;]+")
 #: The suffix in CLUSTER NODES: the bus port and names.
 _BUS: Final = re.compile(r"@[0-9]+(,[^:,]*)*")
 #: The path of a URL that was pasted without its scheme.
+_LOGIN: Final = re.compile(r"^(.*?://|).*@(?!\d+(?:,|\s*$))", re.DOTALL)
 _PATH: Final = re.compile(r"/[0-9]*")
 
 
@@ -48,8 +47,8 @@ class Place:
 
 def parse_place(text: str) -> Place:
     """Reads ``host:port``, ``[ipv6]:port``, ``redis://user:password@host:port/0`` or the address in a line of CLUSTER
-    NODES; raises ValueError with a sentence that names ``text``."""
-    word = text.strip(_AROUND)
+    NODES; raises ValueError with a sentence that names ``text`` without its login."""
+    word, text = text.strip(_AROUND), _LOGIN.sub(r"\1...@", text)
     if "://" in word:
         return _parse_url(text, word)
     shown = _BUS.search(word)

@@ -1,7 +1,5 @@
 """``shardkv-admin``: manages clusters and inspects files. This module only collects the subcommands."""
 
-from __future__ import annotations
-
 import click
 
 from shardkv import __version__
@@ -13,6 +11,7 @@ from .commands.config import config
 from .commands.create import create_cluster
 from .commands.failover import failover
 from .commands.fix import fix
+from .commands.history import history
 from .commands.import_keys import import_keys
 from .commands.join import join_command
 from .commands.members import add_node, remove_node, replicate
@@ -74,6 +73,7 @@ TASKS: dict[str, dict[click.Command, str]] = {
     "Back up and import": {
         backup: "Save a snapshot of every shard to a folder.",
         restore: "Load a backup into a cluster.",
+        history: "List the writes to some keys with their times.",
         import_keys: "Copy the keys of another server or cluster.",
     },
     "Inspect files": {

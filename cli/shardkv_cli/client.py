@@ -4,14 +4,11 @@
 names the node.
 """
 
-from __future__ import annotations
-
 import os
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from itertools import islice
-from typing import TypeAlias, TypeVar
 
 import hiredis
 import trio
@@ -24,12 +21,12 @@ from .address import Address
 from .exits import Failure, Unchanged
 from .server_texts import Error, says
 
-Reply: TypeAlias = bytes | int | ReplyError | list["Reply"] | None
-T = TypeVar("T")
-K = TypeVar("K")
+type Reply = bytes | int | ReplyError | list[Reply] | None
 
 READ_SIZE = 65536
-PORTION = 500  # requests sent before their replies are read
+PORTION = 500  # requests that are sent at once
+#: So many bytes fit into the buffers of a connection, even if the node does not read.
+_BUFFERED = 16384
 # Enough to be quick on a cluster of a thousand nodes, and far from the usual limit of 1024 open files.
 AT_ONCE = 100
 #: OpenSSL's X509_V_ERR_CERT_HAS_EXPIRED.
@@ -119,11 +116,13 @@ class Client:
         """As ``many``, for so many requests that are encoded already."""
         try:
             with trio.fail_after(self.timeout):
+                if len(data) > _BUFFERED:
+                    return await self._receive_while_sending(data, count)
                 await self._stream.send_all(data)
                 return await self._receive(count)
         except trio.TooSlowError:
             raise NoAnswer(f"{self.address} did not answer within {self.timeout:g} s") from None
-        except (trio.BrokenResourceError, trio.ClosedResourceError):
+        except trio.BrokenResourceError, trio.ClosedResourceError:
             raise Closed(f"{self.address} closed the connection") from None
         except hiredis.ProtocolError as error:
             raise Failure(f"{self.address} does not speak the Redis protocol: {error}") from None
@@ -191,7 +190,7 @@ class Client:
                     raise trio.BrokenResourceError
         except trio.TooSlowError:
             raise Failure(f"{self.address} sent nothing for {self.timeout:g} s") from None
-        except (trio.BrokenResourceError, trio.ClosedResourceError):
+        except trio.BrokenResourceError, trio.ClosedResourceError:
             raise Failure(f"{self.address} closed the connection before the snapshot was complete") from None
 
     async def _first_line(self) -> tuple[bytes, bytes]:
@@ -211,6 +210,22 @@ class Client:
     async def aclose(self) -> None:
         """Ends the connection at once."""
         await trio.aclose_forcefully(self._stream)
+
+    async def _receive_while_sending(self, data: bytes, count: int) -> list[Reply]:
+        """A node stops reading the requests of a client that leaves too many replies unread."""
+
+        async def send() -> None:
+            with suppress(trio.BrokenResourceError, trio.ClosedResourceError):  # Receiving notices that too.
+                await self._stream.send_all(data)
+
+        try:
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(send)
+                replies = await self._receive(count)
+        except BaseExceptionGroup as group:
+            error = group.exceptions[0]
+            raise error from error.__cause__
+        return replies
 
     async def _receive(self, count: int) -> list[Reply]:
         replies: list[Reply] = []
@@ -332,7 +347,7 @@ def why(error: BaseException) -> str:
     return (getattr(error, "strerror", None) or str(error)).lower()  # names that cannot be resolved
 
 
-async def each(keys: Sequence[K], work: Callable[[K], Awaitable[T]]) -> list[T | Failure]:
+async def each[K, T](keys: Sequence[K], work: Callable[[K], Awaitable[T]]) -> list[T | Failure]:
     """Runs ``work`` for all ``keys`` concurrently and returns the results in order, with Failures as values."""
     results: dict[int, T | Failure] = {}
     limit = trio.CapacityLimiter(AT_ONCE)
@@ -350,7 +365,7 @@ async def each(keys: Sequence[K], work: Callable[[K], Awaitable[T]]) -> list[T |
     return [results[index] for index in range(len(keys))]
 
 
-def all_or_first_failure(results: Sequence[T | Failure]) -> list[T]:
+def all_or_first_failure[T](results: Sequence[T | Failure]) -> list[T]:
     """The results of ``each`` if every one of them is good; otherwise raises the first Failure."""
     good: list[T] = []
     for result in results:

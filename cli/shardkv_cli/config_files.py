@@ -1,9 +1,11 @@
 """Reads configuration files, for a node and for the launcher."""
 
-from __future__ import annotations
-
 from glob import glob
 from pathlib import Path
+from typing import Final
+
+#: The file in a launcher's folder that has the secret which it has made up for its nodes.
+SECRET_FILE: Final = "cluster-secret"
 
 
 def read_files(pattern: str) -> list[tuple[str, str]]:

@@ -3,10 +3,7 @@
 0: success. 1: refused, failed, or problems found. 2: usage error (from click). 3: could not be verified.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 import click
 import trio
@@ -16,8 +13,6 @@ from .shell_commands import printable
 OK = 0
 PROBLEM = 1
 UNVERIFIED = 3
-
-T = TypeVar("T")
 
 
 class Failure(click.ClickException):
@@ -57,7 +52,7 @@ class Unverified(Failure):
     exit_code = UNVERIFIED
 
 
-def run(main: Callable[[], Awaitable[T]]) -> T:
+def run[T](main: Callable[[], Awaitable[T]]) -> T:
     """Runs ``main`` under trio and gives its result.
 
     A ``Failure`` or Ctrl-C is unwrapped from exception groups, so the user sees one line. Of several failures only the

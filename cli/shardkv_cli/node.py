@@ -1,7 +1,5 @@
 """``shardkv-node``: one node, with redis-server's command line; ``shardkv-node launch`` starts several on this host."""
 
-from __future__ import annotations
-
 import gc
 import os
 import sys
@@ -12,6 +10,7 @@ from shardkv_node.process import sigterm
 
 from .config_files import read_files
 from .platforms import NO_NODES
+from .privacy import keep_private
 
 COMPLETE: Final = "_SHARDKV_NODE_COMPLETE"  #: set by a shell that requests completion
 
@@ -21,6 +20,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     if NO_NODES:
         sys.exit(f"shardkv-node: {NO_NODES}")
     sigterm.exit_while_starting()  # before the imports, which take most of a start
+    keep_private("shardkv-node")
     from shardkv_node.process.process import open_standard_streams
 
     from shardkv.extensions import BrokenExtension

@@ -1,7 +1,5 @@
 """The output of ``shardkv-node --help`` and ``--version``."""
 
-from __future__ import annotations
-
 import platform
 from textwrap import wrap
 from typing import Any, Final
@@ -32,12 +30,12 @@ The options that matter most:
   --requirepass PASSWORD        Without one, only this host is served.
   --tls-port PORT               A port with TLS; see --help tls.
   --dir FOLDER                  Where the node keeps its files.
-  --appendonly yes              Log every write, so that a restart keeps it.
+  --appendfsync everysec        Faster, but a power cut can lose writes.
+  --save ""                     Keep nothing on disk, as a cache.
   --maxmemory BYTES             The limit for the data, such as 4gb.
   --maxmemory-policy POLICY     What to evict at the limit; nothing by default.
   --logfile FILE                The log; standard output by default.
   --cluster-enabled yes         Run as a node of a cluster.
-  --durability quorum           Lose no acknowledged write in a failover.
   --endpoint-port PORT          A port on which a cluster is one server.
 
 shardkv-node --help WORD explains the options whose names contain WORD, and

@@ -1,7 +1,5 @@
 """Output formatting: rich tables on stdout, progress on stderr, and JSON documents."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Iterator
@@ -12,8 +10,6 @@ import click
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, SpinnerColumn, TextColumn, TimeElapsedColumn
 from rich.progress import Progress as Bars
-
-from shardkv.moved import keep_old_names
 
 from .exits import Failure, Unverified
 from .shell_commands import printable
@@ -134,6 +130,3 @@ def show_microseconds(count: float) -> str:
 def print_lines(as_json: bool, *lines: str) -> None:
     """Print lines of text, on stderr if stdout is reserved for JSON."""
     show(*lines, err=as_json)
-
-
-keep_old_names(__name__, "shardkv_cli.planning.tables", "shardkv_cli.survey.tables")

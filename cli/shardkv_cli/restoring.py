@@ -1,7 +1,5 @@
 """Turns a snapshot's keys into RESTORE requests, for ``restore`` and ``import``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import IO, Final
 
@@ -14,9 +12,9 @@ from shardkv.persist.rdb.reader import RdbReader
 CHUNK: Final = 1 << 18
 
 
-def events_of(file: IO[bytes], reader: RdbReader | None = None) -> Iterator[Event]:
+def events_of(file: IO[bytes]) -> Iterator[Event]:
     """All events of a snapshot. Raises RdbFault and OSError."""
-    reader = reader or RdbReader(Config())
+    reader = RdbReader(Config())
     while chunk := file.read(CHUNK):
         yield from reader.feed(chunk)
     yield from reader.finish()

@@ -1,22 +1,16 @@
 """The only module that reads meaning into the English sentences of servers. No I/O.
 
-Redis gives most errors the code ERR, so only their text tells them apart. And nodes before 0.10.0 give the reason why
-they are not ready only as a sentence. All other modules decide by the codes and types that are made here.
+Redis gives most errors the code ERR, so only their text tells them apart. All other modules decide by the codes and
+types that are made here.
 """
-
-from __future__ import annotations
 
 import re
 from collections.abc import Mapping
 from contextlib import suppress
 from enum import Enum
-from typing import Final
 
 from shardkv.cluster.phases import Reason, ReasonCode
 from shardkv.errors import ReplyError
-
-_DISK_FAULT: Final = "it cannot write to its disk"
-_NODE_ID: Final = re.compile(r"\b[0-9a-f]{40}\b")
 
 
 class Error(Enum):
@@ -47,23 +41,10 @@ def says(reply: object, error: Error) -> bool:
 
 def reason_in(facts: Mapping[str, str]) -> Reason:
     """Why a node is not ready, by its INFO. A code that this version does not know counts as none."""
-    sentence, code = facts.get("shardkv_not_ready", ""), ReasonCode.NONE
-    if "shardkv_not_ready_code" in facts:
-        with suppress(ValueError):
-            code = ReasonCode(facts["shardkv_not_ready_code"])
-        return Reason(sentence, code, tuple(filter(None, facts.get("shardkv_not_ready_nodes", "").split(","))))
-    if sentence.startswith(_DISK_FAULT):
-        return Reason(sentence, ReasonCode.DISK_FAULT)
-    if "min-replicas-to-write" in sentence:
-        return Reason(sentence, ReasonCode.TOO_FEW_REPLICAS)
-    if facts.get("shardkv_phase") == "comparing" and (nodes := _NODE_ID.findall(sentence)):
-        return Reason(sentence, ReasonCode.AWAITING_COPIES, tuple(nodes))
-    return Reason(sentence)
-
-
-def disk_fault_of(error: ReplyError) -> Reason:
-    """The reason of a node that answers only with MISCONF."""
-    return Reason(f"{_DISK_FAULT}: {error.text.removeprefix('MISCONF ')}", ReasonCode.DISK_FAULT)
+    code, nodes = ReasonCode.NONE, facts.get("shardkv_not_ready_nodes", "").split(",")
+    with suppress(ValueError):
+        code = ReasonCode(facts.get("shardkv_not_ready_code", ""))
+    return Reason(facts.get("shardkv_not_ready", ""), code, tuple(filter(None, nodes)))
 
 
 def disk_error_in(sentence: str) -> str:

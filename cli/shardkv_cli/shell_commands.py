@@ -3,8 +3,6 @@
 A command is one line, and has the connection options of the running tool. It never has the password.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Sequence
@@ -30,9 +28,18 @@ def admin_command(verb: str, *words: object) -> str:
     return _line("shardkv-admin", verb, *((*options, *words) if verb in _OPTIONS_FIRST else (*words, *options)))
 
 
-def redis_cli_command(address: Address, *words: object) -> str:
-    """A call of ``redis-cli``."""
-    return _line("redis-cli", *_options_of("redis-cli"), "-h", address.host, "-p", address.port, *words)
+def redis_cli_options(
+    user: str | None, cacert: str | None, cert: str | None, key: str | None, *, tls: bool
+) -> list[str]:
+    """The connection options of ``redis-cli``, which the tool has too."""
+    values = ({"--cacert": cacert, "--cert": cert, "--key": key} if tls else {}) | {"--user": user}
+    return [*["--tls"] * tls, *(word for name, value in values.items() if value for word in (name, value))]
+
+
+def redis_cli_command(address: Address, *words: object, options: Sequence[str] | None = None) -> str:
+    """A call of ``redis-cli``. ``options`` are for a server that the running tool reaches with other ones."""
+    options = _options_of("redis-cli") if options is None else options
+    return _line("redis-cli", *options, "-h", address.host, "-p", address.port, *words)
 
 
 def takeover_command(replica: Address) -> str:

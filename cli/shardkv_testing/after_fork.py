@@ -1,11 +1,9 @@
 """Postpones a part of a fork's hook until ``os.fork`` has returned in the parent.
 
-Python 3.13 counts the parent's threads after the hooks, and warns if one of them has started a thread. It offers no
+Python counts the parent's threads after the hooks, and warns if one of them has started a thread. It offers no
 later hook. But the main thread makes the interpreter's pending calls when it next runs Python code. So a hook that
 is no Python code adds such a call. If a later hook is Python code, the call comes early, and Python warns.
 """
-
-from __future__ import annotations
 
 import ctypes
 import logging  # noqa: F401  # its hook is Python code, and must be registered first

@@ -1,8 +1,7 @@
 """Sorts the arguments of ``redis.Redis`` into those for the client, those for its pool and those without effect."""
 
-from __future__ import annotations
-
 import inspect
+from annotationlib import Format
 from collections.abc import Mapping
 from functools import cache
 from typing import Any, Final
@@ -26,7 +25,7 @@ def parameters(*classes: type) -> tuple[str, ...]:
     return tuple(
         name
         for constructor in filter(None, constructors)
-        for name, parameter in inspect.signature(constructor).parameters.items()
+        for name, parameter in inspect.signature(constructor, annotation_format=Format.STRING).parameters.items()
         if name != "self" and parameter.kind in (parameter.POSITIONAL_OR_KEYWORD, parameter.KEYWORD_ONLY)
     )
 

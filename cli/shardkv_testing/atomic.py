@@ -12,8 +12,6 @@ A thread other than the main one gets no signals, but time limits are raised in 
 ``work_threads``. The main thread does its own work, because that would slow down every request of every test.
 """
 
-from __future__ import annotations
-
 import _thread
 import errno
 import gc
@@ -24,7 +22,7 @@ from contextlib import suppress
 from functools import partial
 from importlib import import_module
 from types import FrameType
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from .platforms import SignalAction, at_fork, essence_of_action, signal_action
 from .unpatched import new_lock, new_reentrant_lock, start_thread, thread_id
@@ -37,7 +35,6 @@ SIGNAL_SECONDS: Final = 5.0
 #: A thread that waits for its turn looks for overdue signals this often.
 _TURN_SECONDS: Final = 0.05
 
-Result = TypeVar("Result")
 #: The module ``signal`` wraps these functions to convert enums, which would double the cost of a request.
 _get_handler, _set_handler = (getattr(import_module("_signal"), name) for name in ("getsignal", "signal"))
 _SIGNALS: Final = tuple(range(1, signal.NSIG))
@@ -57,7 +54,7 @@ class Turns:
         """Whether the calling thread does the work of a turn."""
         return self._thread == thread_id()
 
-    def run(self, work: Callable[..., Result], *arguments: object) -> Result:
+    def run[Result](self, work: Callable[..., Result], *arguments: object) -> Result:
         """Wait for the turn and call ``work``. Raises OSError if the calling thread has the turn already."""
         thread = thread_id()
         if self._thread == thread:
@@ -98,7 +95,7 @@ class Turns:
                 if signals.waiting or signals.raised is not None:
                     signals.deliver()
 
-    def _run_here(self, work: Callable[..., Result], arguments: tuple[object, ...]) -> Result:
+    def _run_here[Result](self, work: Callable[..., Result], arguments: tuple[object, ...]) -> Result:
         """Do the work of a thread that has the turn and waits."""
         self._thread = thread_id()
         try:

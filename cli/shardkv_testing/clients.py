@@ -1,7 +1,5 @@
 """What makes the classes of redis-py and of valkey-py, which is a fork of it, use an engine in this process."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, ClassVar, Self
@@ -17,6 +15,7 @@ class _EngineConnection:
     """What all connection classes share: which engine they connect to."""
 
     server: InProcess
+    names_engine = True  #: so redirects leave it alone
 
     def __init__(self, server: InProcess | None = None, **arguments: Any) -> None:
         arguments = redis_arguments.with_defaults(arguments)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Iterable
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Self
 
 from shardkv_cli.planning.newborn import Place, newborn_files
 from shardkv_cli.planning.single_endpoint import SINGLE_ENDPOINT
 
+from shardkv.cluster.topology.node_lines import NodeFields
 from shardkv.errors import ReplyError
 from shardkv.keyspace.slots import SLOT_COUNT
 
@@ -27,27 +27,6 @@ if TYPE_CHECKING:
 NODE_TIMEOUT: Final = 1000
 #: A client's retries while a slot is not served, and the seconds between them.
 RETRIES, PAUSE = 300, 0.05
-
-
-@dataclass(frozen=True, slots=True)
-class NodeLine:
-    """A line of CLUSTER NODES, as far as it matters here."""
-
-    id: str
-    is_primary: bool
-    epoch: int
-    slots: tuple[tuple[int, int], ...]  #: first and last of each range
-
-    @classmethod
-    def read(cls, line: str) -> NodeLine:
-        """Parse a line. Slot ranges come last, and open slots are in brackets."""
-        identity, _, flags, _, _, _, epoch, _, *ranges = line.split()
-        pairs = (word.split("-") for word in ranges if not word.startswith("["))
-        return cls(identity, "master" in flags, int(epoch), tuple((int(pair[0]), int(pair[-1])) for pair in pairs))
-
-    def has(self, slot: int) -> bool:
-        """Whether it owns a slot."""
-        return any(first <= slot <= last for first, last in self.slots)
 
 
 class ClusterServer(Server):
@@ -78,11 +57,11 @@ class ClusterServer(Server):
         reported = [*self.request("CLUSTER", "INFO").splitlines(), *self.request("INFO", "replication").splitlines()]
         return dict(line.split(":", 1) for line in reported if ":" in line)
 
-    def table(self) -> list[NodeLine]:
+    def table(self) -> list[NodeFields]:
         """Its CLUSTER NODES table."""
-        return [NodeLine.read(line) for line in self.request("CLUSTER", "NODES").splitlines()]
+        return [NodeFields.parse(line) for line in self.request("CLUSTER", "NODES").splitlines()]
 
-    def line(self) -> NodeLine:
+    def line(self) -> NodeFields:
         """Its own line in CLUSTER NODES."""
         return next(line for line in self.table() if line.id == self.id)
 
@@ -271,7 +250,7 @@ class Cluster(Started):
                 if facts.get("durability_in_sync") == "0" and facts.get("durability_standby") != "1":
                     return False
                 tables.add(frozenset((line.id, line.slots) for line in lines if line.slots))
-        except (OSError, ReplyError):
+        except OSError, ReplyError:
             return False
         return len(tables) == 1 and all(owner in running for owner, _ in tables.pop())
 

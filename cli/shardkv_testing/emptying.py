@@ -5,15 +5,13 @@ survive that. So nodes with idle or subscribed connections are emptied instead, 
 that no command can undo.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
-from shardkv_cli.platforms import is_stopped
+from shardkv_cli.other_processes import is_stopped
 
 from shardkv.config import Config
 from shardkv.errors import ReplyError
@@ -72,7 +70,7 @@ class InitialState:
             for node in self._nodes:
                 node.wait_for_flush(offsets)
             return all(node.forget_history() for node in self._nodes)
-        except (OSError, ReplyError):
+        except OSError, ReplyError:
             return False
         finally:
             for node in self._nodes:
@@ -175,7 +173,8 @@ class _Node:
             self.request(*words)
         os.truncate(self.server.log_path, self._log_size)
         self.server.tampered = False
-        return self._files.issuperset(os.listdir(folder))
+        # A node that has saved keeps its lock.
+        return set(os.listdir(folder)) <= self._files | {f"{self._options['dbfilename']}.lock"}
 
 
 def _options(request: Requests) -> dict[str, str]:

@@ -15,7 +15,7 @@ import socket
 from contextlib import closing, suppress
 from functools import partial
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 from weakref import WeakValueDictionary
 
 from .after_fork import last_hook, when_fork_has_returned
@@ -35,7 +35,7 @@ _hosts: Final[WeakValueDictionary[int, EngineHost]] = WeakValueDictionary()
 #: The channels to ancestors, by their process id.
 _channels: Final[dict[int, Socket]] = {}
 #: The parent's ends of channels, each with the engines that its child may use.
-_Children: TypeAlias = "dict[Socket, dict[int, EngineHost]]"
+type _Children = dict[Socket, dict[int, EngineHost]]
 #: For each thread that is forking: the process id, the new child's end of its channel, and all children.
 _forking: Final[dict[int, tuple[int, Socket, _Children]]] = {}
 _acceptors: Final[list[_Acceptor]] = []
@@ -64,7 +64,7 @@ def connect_to_original(host: EngineHost, purpose: bytes = _REQUESTS) -> Socket:
         try:
             channel = cast("socket.socket", _channels[host.process])
             socket.send_fds(channel, [purpose + id(host).to_bytes(_ID_SIZE)], [theirs.fileno()])
-        except (KeyError, ConnectionError):
+        except KeyError, ConnectionError:
             ours.close()
             raise _unreachable(host) from None
         except OSError:
@@ -82,7 +82,7 @@ def control(host: EngineHost, name: str, *arguments: object) -> Any:
         try:
             _send(sock, (name, arguments))
             result, error = _receive(sock)
-        except (ConnectionError, EOFError):
+        except ConnectionError, EOFError:
             raise _unreachable(host) from None
     if error is not None:
         raise error

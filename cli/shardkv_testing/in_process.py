@@ -97,9 +97,9 @@ class InProcess:
         forks.control(self._host, "reset")
 
     def redirect(self, *addresses: str) -> AbstractContextManager[None]:
-        """Inside the block, new connections of redis-py and valkey-py to ``addresses`` (``"cache:6379"``) reach this
-        engine. Without addresses all do, except those to a ``Server`` or a ``Cluster``. Open connections stay as they
-        are."""
+        """Inside the block, the requests of redis-py and valkey-py to ``addresses`` (``"cache:6379"``) reach this
+        engine, also on connections that are open already. Without addresses all do, except those to a ``Server`` or a
+        ``Cluster``."""
         return redirect(self._host, addresses)
 
     def listen(self, port: int = 0) -> AbstractContextManager[int]:
@@ -125,11 +125,3 @@ def _stop_sharing(host: EngineHost) -> None:
     if host.forked:
         workers.disconnect(host)
         host.stop_sharing()
-
-
-def __getattr__(name: str) -> Any:
-    """Versions before 0.4.0 had the clients here, also as ``InProcessRedis`` and ``InProcessAsyncRedis``."""
-    public = name.removeprefix("InProcess")
-    if public in ("Redis", "AsyncRedis", "Connection", "AsyncConnection", "client", "async_client"):
-        return getattr(shardkv, public)
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -1,13 +1,11 @@
 """``check_module``: the properties that the built-in types have, for any module."""
 
-from __future__ import annotations
-
 import gc
 import shlex
 import tracemalloc
 from collections.abc import Iterable, Iterator, Sequence
 from random import Random
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from hiredis import Reader
 
@@ -26,9 +24,9 @@ from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.payload import dump, load, unsealed
 from shardkv.persist.rdb.writer import Snapshot
 
-Request: TypeAlias = str | Sequence[bytes | str | float]
+type Request = str | Sequence[bytes | str | float]
 #: The digest and the expiry of each key.
-_State: TypeAlias = dict[bytes, tuple[bytes, int | None]]
+type _State = dict[bytes, tuple[bytes, int | None]]
 
 _START: Final = 1_700_000_000_000
 _REPLICA_LAG_MS: Final = 3_600_007

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from os import getpid  # by name: a test may patch os.getpid
-from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 
 import pytest
 
@@ -33,7 +33,6 @@ LOG_TAIL: Final = 4000
 #: The key of the mark that is no option of a node, and its values.
 _CONNECTIONS: Final = "connections"
 _KEEP, _CLOSE = "keep", "close"
-Kept = TypeVar("Kept", "Server", "Cluster")
 _POOL: Final = pytest.StashKey["Pool"]()
 _ENGINES: Final = pytest.StashKey["Engines"]()
 _PACKAGES: Final = frozenset({"shardkv", "shardkv_node", "shardkv_cli", "shardkv_testing"})
@@ -170,7 +169,9 @@ class Pool:
         self.lent: list[Started] = []
 
     @contextmanager
-    def lend(self, kind: Callable[..., Kept], options: dict[str, Any], *, keep: bool = True) -> Iterator[Kept]:
+    def lend[Kept: (Server, Cluster)](
+        self, kind: Callable[..., Kept], options: dict[str, Any], *, keep: bool = True
+    ) -> Iterator[Kept]:
         """An empty server, at the address of an idle one if there is any. ``keep``: its connections stay open."""
         key = (kind, *sorted((name, str(value)) for name, value in options.items()))
         idle, process = self._idle.setdefault(key, []), getpid()
@@ -202,7 +203,9 @@ class Pool:
             if used is not taken and isinstance(used, Server):
                 self._renewed(kind, options, used, keep=True)
 
-    def _renewed(self, kind: Callable[..., Kept], options: dict[str, Any], earlier: Kept | None, *, keep: bool) -> Kept:
+    def _renewed[Kept: (Server, Cluster)](
+        self, kind: Callable[..., Kept], options: dict[str, Any], earlier: Kept | None, *, keep: bool
+    ) -> Kept:
         """The ``earlier`` server, emptied, if it has connections to ``keep``. Otherwise a new one."""
         from .fake_files import real_files
 
@@ -229,7 +232,9 @@ def _nodes(started: Started) -> list[Server]:
     return cast("list[Server]", getattr(started, "nodes", [started]))
 
 
-def _started(kind: Callable[..., Kept], options: dict[str, Any], earlier: Kept | None) -> Kept:
+def _started[Kept: ("Server", "Cluster")](
+    kind: Callable[..., Kept], options: dict[str, Any], earlier: Kept | None
+) -> Kept:
     """Start a new server or cluster. The ``earlier`` object then stands for it, in case the suite has kept it."""
     started = kind(**options)
     try:
@@ -302,7 +307,7 @@ def _keeps(value: object, setting: str) -> bool:
     return str(value).lower() == _KEEP
 
 
-def _lend(
+def _lend[Kept: ("Server", "Cluster")](
     request: pytest.FixtureRequest, kind: Callable[..., Kept], options: dict[str, Any]
 ) -> AbstractContextManager[Kept]:
     """Nodes from the pool. The closest mark decides whether their connections are kept, or else the ini file."""

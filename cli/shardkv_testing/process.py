@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Self
 
-from shardkv_cli.platforms import is_stopped, start_time
+from shardkv_cli.other_processes import is_stopped, start_time
 from shardkv_cli.spawner import Spawner
 
 from .fake_files import real_files

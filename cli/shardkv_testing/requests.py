@@ -1,13 +1,12 @@
 """A minimal synchronous client for the testing tools."""
 
-from __future__ import annotations
-
 import socket
 from typing import Any, Final
 
 from hiredis import Reader, pack_command
 
 from shardkv.errors import ReplyError
+from shardkv.utf8 import LOSSLESS
 
 from .unpatched import getpid
 
@@ -23,7 +22,7 @@ class Requests:
         self._password, self._patience = password, patience
         self._socket: socket.socket | None = None
         self._process = getpid()
-        self._reader = Reader(replyError=ReplyError, encoding="utf-8", errors="surrogateescape")
+        self._reader = Reader(replyError=ReplyError, encoding="utf-8", errors=LOSSLESS)
 
     def __call__(self, *words: bytes | str | int) -> Any:
         """One request; its reply. Raises ReplyError for an error, OSError if the node cannot be reached."""
@@ -48,7 +47,7 @@ class Requests:
             self.close()
         if self._socket is None:
             self._socket = socket.create_connection(self._address, timeout=self._patience)
-            self._reader = Reader(replyError=ReplyError, encoding="utf-8", errors="surrogateescape")
+            self._reader = Reader(replyError=ReplyError, encoding="utf-8", errors=LOSSLESS)
             if self._password is not None:
                 self._socket.sendall(_pack("AUTH", self._password))
                 reply = self._reply()

@@ -35,7 +35,13 @@ __all__ = [
 #: How long a node may keep serving before a change to its client handling takes effect.
 ROUNDS_SECONDS: Final = 0.01
 #: Option defaults that differ from a node's. A test can override them.
-DEFAULTS: Final[dict[str, object]] = {"save": "", "enable-debug-command": "local", "repl-diskless-sync-delay": 0}
+DEFAULTS: Final[dict[str, object]] = {
+    "save": "",
+    "appendonly": "no",
+    "appendfsync": "everysec",
+    "enable-debug-command": "local",
+    "repl-diskless-sync-delay": 0,
+}
 
 #: By the ID of the process that has started each. A fork has a copy of its parent's, which it must not use.
 _spawners: Final[dict[int, Spawner]] = {}
@@ -112,7 +118,7 @@ class Server(ServerProcess):
         """Whether this process, rather than another on its port, is serving clients."""
         try:
             reported: str = self.request("INFO", "server", "persistence")
-        except (OSError, ProtocolError):
+        except OSError, ProtocolError:
             self.request.close()
             return False
         except ReplyError as refusal:
@@ -197,7 +203,7 @@ LASTING_COMMANDS: Final = (
     "cluster|bumpepoch", "cluster|giveup", "cluster|set-config-epoch", "cluster|setvoters",
     "cluster|addslots", "cluster|delslots", "cluster|failover", "cluster|forget", "cluster|meet",
     "cluster|migrateslots", "cluster|replicate", "cluster|reset", "cluster|setslot", "module|load", "module|unload",
-    "backup|start", "cluster|migration", "hotkeys|start", "ft.",
+    "backup|start", "cluster|mark-backup", "cluster|migration", "hotkeys|start", "ft.",
 )  # fmt: skip
 
 

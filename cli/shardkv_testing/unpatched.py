@@ -4,8 +4,6 @@ gevent, pyfakefs and mocks change the standard modules, before or after this pac
 threads therefore use private copies of the built-in modules, and the socket class of C, which those tools leave alone.
 """
 
-from __future__ import annotations
-
 import _socket
 import socket
 import sys
@@ -13,7 +11,7 @@ from collections.abc import Callable
 from importlib import import_module
 from importlib.machinery import BuiltinImporter
 from importlib.util import module_from_spec
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 
 
 def built_in(name: str) -> Any:
@@ -32,7 +30,7 @@ if TYPE_CHECKING:
 else:
     threads, time = built_in("_thread"), built_in("time")
 
-Socket: TypeAlias = _socket.socket
+Socket = _socket.socket
 new_lock: Final = threads.allocate_lock
 new_reentrant_lock: Final[Callable[[], Any]] = vars(threads)["RLock"]
 thread_id: Final = threads.get_ident

@@ -5,18 +5,14 @@ exception, but it delivers none while a thread waits for a lock. So the caller w
 and the work runs in a thread that no other code knows.
 """
 
-from __future__ import annotations
-
 from _queue import SimpleQueue
 from collections.abc import Callable
 from contextlib import suppress
 from contextvars import copy_context
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from .platforms import at_fork
 from .unpatched import new_lock, start_thread
-
-Result = TypeVar("Result")
 
 
 class _Job:
@@ -52,7 +48,7 @@ class _WorkThread:
 _idle: Final[list[_WorkThread]] = []
 
 
-def run_undisturbed(work: Callable[[], Result]) -> Result:
+def run_undisturbed[Result](work: Callable[[], Result]) -> Result:
     """Call ``work`` in another thread. An exception that is raised in the calling thread comes before it or after."""
     job = _Job(work)
     try:

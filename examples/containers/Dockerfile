@@ -3,8 +3,8 @@
 #   docker build -f examples/containers/Dockerfile -t shardkv .                    the node, its tools and redis-cli
 #   docker build -f examples/containers/Dockerfile --target slim -t shardkv:slim . without redis-cli and redis-benchmark
 #
-# BASE: any Debian image with Python 3.11 or later.
-ARG BASE=python:3.13-slim
+# BASE: any Debian image with Python 3.14 or later as python3.
+ARG BASE=python:3.14-slim
 
 FROM ${BASE} AS build
 RUN command -v gcc >/dev/null || \
@@ -15,22 +15,22 @@ COPY shardkv shardkv
 COPY nodes nodes
 COPY cli cli
 # A build that cannot compile the data plane fails, instead of making a slower image. With the cache, the next build
-# compiles only what has changed. msgspec makes JSON faster, and on Python 3.13 pip installs it only when asked.
+# compiles only what has changed.
 RUN --mount=type=cache,target=/source/build,sharing=locked \
     find shardkv nodes -name '*.so' -delete && \
     python3 -m venv /opt/shardkv && \
-    SHARDKV_COMPILED=1 /opt/shardkv/bin/pip install --no-cache-dir . msgspec && \
+    SHARDKV_COMPILED=1 /opt/shardkv/bin/pip install --no-cache-dir . && \
     /opt/shardkv/bin/pip uninstall -q -y pip
 
 FROM ${BASE} AS slim
 # The official Python images have no bytecode of the standard library, so every start would compile it again.
 RUN groupadd -r -g 999 shardkv && useradd -r -u 999 -g shardkv -d /data -s /usr/sbin/nologin shardkv && \
     mkdir /data && chown shardkv:shardkv /data && \
-    python3 -m compileall -q -x '/(tests?|site-packages|idlelib|lib2to3|tkinter|turtledemo)/' \
+    python3 -m compileall -q -x '/(tests?|site-packages|idlelib|tkinter|turtledemo)/' \
         "$(python3 -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')"
 COPY --from=build /opt/shardkv /opt/shardkv
 COPY --chmod=755 examples/containers/entrypoint.sh examples/containers/shardkv-health /usr/local/bin/
-RUN ln -s entrypoint.sh /usr/local/bin/redis-server
+RUN ln -s entrypoint.sh /usr/local/bin/redis-server && ln -s entrypoint.sh /usr/local/bin/docker-entrypoint.sh
 ENV PATH=/opt/shardkv/bin:$PATH PYTHONDONTWRITEBYTECODE=1
 VOLUME /data
 WORKDIR /data

@@ -8,69 +8,90 @@
 #
 #   SHARDKV_HOST      the name that clients use for this machine (localhost)
 #   SHARDKV_BIND      the host address that the ports are published on (127.0.0.1; 0.0.0.0: any)
-#   SHARDKV_PASSWORD  the client password (none)
-#   SHARDKV_SECRET    the cluster bus secret (a public placeholder)
+#   SHARDKV_PASSWORD  the client password (none, which is enough only with 127.0.0.1)
+#   SHARDKV_SECRET    the cluster bus secret, as one word (a random one); the volume `secret` keeps the first
 
 x-node: &node
   image: shardkv
-  build: { context: ../.., dockerfile: examples/containers/Dockerfile }
+  pull_policy: never # the service `secret` builds the image for all
   restart: unless-stopped
   stop_grace_period: 1m
   command:
     - sh
     - -c
     - >-
+      [ "$$SHARDKV_BIND" != 127.0.0.1 ] || export ALLOW_EMPTY_PASSWORD=yes;
+      until [ -s /secret/bus ]; do sleep 0.2; done;
       exec entrypoint.sh shardkv-node --port "$$SHARDKV_PORT" --appendonly yes --save ""
-      --cluster-enabled yes --cluster-auth-secret "$$SHARDKV_SECRET"
+      --cluster-enabled yes --cluster-auth-secret-file /secret/bus
       --cluster-preferred-endpoint-type hostname --cluster-announce-hostname "$$SHARDKV_HOST"
       --requirepass "$$REDISCLI_AUTH" --masterauth "$$REDISCLI_AUTH"
 
 x-settings: &settings
   SHARDKV_HOST: ${SHARDKV_HOST:-localhost}
-  SHARDKV_SECRET: ${SHARDKV_SECRET:-change me}
+  SHARDKV_BIND: ${SHARDKV_BIND:-127.0.0.1}
   REDISCLI_AUTH: ${SHARDKV_PASSWORD:-}
 
 services:
+  # Writes the secret by which the nodes know each other, unless they have one.
+  secret:
+    <<: *node
+    # Services that build the same image would do so at the same time, and collide over its name.
+    build: { context: ../.., dockerfile: examples/containers/Dockerfile }
+    restart: "no"
+    environment: { SHARDKV_SECRET: "${SHARDKV_SECRET:-}" }
+    command:
+      - sh
+      - -ec
+      - |
+        [ ! -s /secret/bus ] || exit 0
+        echo "$$SHARDKV_SECRET" | grep . >/secret/new || python3 -c 'import secrets; print(secrets.token_hex())' >/secret/new
+        chown -R shardkv: /secret
+        mv /secret/new /secret/bus
+    healthcheck: { disable: true }
+    network_mode: none
+    volumes: ["secret:/secret"]
+
   node-0:
     <<: *node
     environment: { <<: *settings, SHARDKV_PORT: "7000" }
     ports: ["${SHARDKV_BIND:-127.0.0.1}:7000:7000"]
-    volumes: ["node-0:/data"]
+    volumes: ["node-0:/data", "secret:/secret"]
     networks: { cluster: { ipv4_address: 172.30.70.10 } }
 
   node-1:
     <<: *node
     environment: { <<: *settings, SHARDKV_PORT: "7001" }
     ports: ["${SHARDKV_BIND:-127.0.0.1}:7001:7001"]
-    volumes: ["node-1:/data"]
+    volumes: ["node-1:/data", "secret:/secret"]
     networks: { cluster: { ipv4_address: 172.30.70.11 } }
 
   node-2:
     <<: *node
     environment: { <<: *settings, SHARDKV_PORT: "7002" }
     ports: ["${SHARDKV_BIND:-127.0.0.1}:7002:7002"]
-    volumes: ["node-2:/data"]
+    volumes: ["node-2:/data", "secret:/secret"]
     networks: { cluster: { ipv4_address: 172.30.70.12 } }
 
   node-3:
     <<: *node
     environment: { <<: *settings, SHARDKV_PORT: "7003" }
     ports: ["${SHARDKV_BIND:-127.0.0.1}:7003:7003"]
-    volumes: ["node-3:/data"]
+    volumes: ["node-3:/data", "secret:/secret"]
     networks: { cluster: { ipv4_address: 172.30.70.13 } }
 
   node-4:
     <<: *node
     environment: { <<: *settings, SHARDKV_PORT: "7004" }
     ports: ["${SHARDKV_BIND:-127.0.0.1}:7004:7004"]
-    volumes: ["node-4:/data"]
+    volumes: ["node-4:/data", "secret:/secret"]
     networks: { cluster: { ipv4_address: 172.30.70.14 } }
 
   node-5:
     <<: *node
     environment: { <<: *settings, SHARDKV_PORT: "7005" }
     ports: ["${SHARDKV_BIND:-127.0.0.1}:7005:7005"]
-    volumes: ["node-5:/data"]
+    volumes: ["node-5:/data", "secret:/secret"]
     networks: { cluster: { ipv4_address: 172.30.70.15 } }
 
   # Creates the cluster on the first start, once all nodes are up.
@@ -98,6 +119,7 @@ networks:
       config: [{ subnet: 172.30.70.0/24 }]
 
 volumes:
+  secret:
   node-0:
   node-1:
   node-2:

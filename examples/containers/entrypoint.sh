@@ -24,6 +24,10 @@ ${REDISJSON_ARGS:+ --loadmodule rejson.so $REDISJSON_ARGS}\
 ${REDISTIMESERIES_ARGS:+ --loadmodule redistimeseries.so $REDISTIMESERIES_ARGS}\
 ${REDISBLOOM_ARGS:+ --loadmodule redisbloom.so $REDISBLOOM_ARGS}\
 ${REDIS_ARGS:+ $REDIS_ARGS}"
+
+# Without a password a node admits only the clients inside its container, unless this variable says otherwise.
+[ "${ALLOW_EMPTY_PASSWORD-}" = yes ] && open="--protected-mode no" || open=
+
 if [ "$1" = shardkv-node ]; then
 	set -f
 	case "${2-}" in
@@ -33,30 +37,19 @@ if [ "$1" = shardkv-node ]; then
 			echo "launch does not read REDIS_ARGS and the other variables of Redis Stack: give these as arguments" >&2
 			exit 1
 		fi
+		set -- "$@" $open
 		;;
 	"" | --*)
 		shift
 		[ -f /redis-stack.conf ] && file=/redis-stack.conf || file=
-		set -- shardkv-node $file $options "$@"
+		set -- shardkv-node $file $open $options "$@"
 		;;
 	*)
 		file=$2
 		shift 2
-		set -- shardkv-node "$file" $options "$@"
+		set -- shardkv-node "$file" $open $options "$@"
 		;;
 	esac
-fi
-
-# Two defaults differ, unless an option or the configuration file sets them. The container network controls which ports
-# are reachable, so protected mode is off. And a primary of a cluster that is stopped lets a replica take over first.
-if [ "$1" = shardkv-node ] && [ "${2-}" != launch ]; then
-	for default in protected-mode=no shutdown-on-sigterm=failover; do
-		name=${default%=*}
-		case " $* " in
-		*" --$name "* | *" --version "* | *" --help "* | *" -v "* | *" -h "*) ;;
-		*) grep -qise "^[[:space:]]*$name" -- "${2-}" || set -- "$@" "--$name" "${default#*=}" ;;
-		esac
-	done
 fi
 
 # As root, give the data folder to the user shardkv, who then runs the program. If the folder's owner cannot be changed,

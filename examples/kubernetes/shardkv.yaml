@@ -47,7 +47,7 @@ spec:
   template:
     metadata: { labels: { app: shardkv } }
     spec:
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 65 # a minute for the node, after preStop
       automountServiceAccountToken: false
       enableServiceLinks: false # they would set SHARDKV_PORT
       securityContext:
@@ -90,6 +90,8 @@ spec:
             - { name: node, containerPort: 7000 }
             - { name: bus, containerPort: 17000 }
             - { name: metrics, containerPort: 9121 }
+          # The Service drops a stopping pod only after a moment, and sends it new connections until then.
+          lifecycle: { preStop: { exec: { command: [sleep, "5"] } } }
           # Not PING, which an empty node answers too.
           # A failover takes a few seconds, in which the pods stay ready and let new connections wait.
           readinessProbe: { httpGet: { path: /ready, port: metrics }, periodSeconds: 2, failureThreshold: 5 }

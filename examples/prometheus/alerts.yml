@@ -34,15 +34,14 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "The primary refuses requests: {{ $labels.reason }}."
+          summary: "The node refuses requests: {{ $labels.reason }}."
           runbook: "docs/bad-days.md#shardkvrequestsrefused"
       - alert: ShardkvNoPrimary
-        # A node that is busy with a script does not answer Prometheus either.
         expr: count by (job) (redis_slave_info) unless on (job) redis_instance_info{role="master"}
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "Only replicas answer. The primary is down, or busy with a script."
+          summary: "Only replicas answer. The primary is down."
           runbook: "docs/bad-days.md#shardkvnoprimary"
       - alert: ShardkvReadsRefused
         # irate compares the last two scrapes, so a short burst of errors does not count.
@@ -99,10 +98,7 @@ groups:
           runbook: "docs/bad-days.md#a-host-is-lost"
       - alert: ShardkvMemberFailing
         # Each member has an alert of its own, so the restarts of a rolling restart do not add up.
-        # Versions before 0.11.0 only count the members, so their count is used while no node names one.
-        expr: >-
-          max by (job, member, address) (redis_cluster_failing_node)
-          or (max by (job) (redis_cluster_failing_nodes) > 0 unless on (job) redis_cluster_failing_node)
+        expr: max by (job, member, address) (redis_cluster_failing_node)
         for: 2m
         labels: { severity: warning }
         annotations:
@@ -143,6 +139,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A TLS certificate expires within two weeks. After that, no new link can be made."
+          runbook: "docs/bad-days.md#warnings"
+      - alert: ShardkvBackupOverdue
+        # This suits a nightly backup. A cluster that has never had a backup raises no alert.
+        expr: time() - max by (job) (redis_cluster_last_backup_timestamp_seconds > 0) > 26 * 3600
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last good backup is more than 26 hours old."
           runbook: "docs/bad-days.md#warnings"
       - alert: ShardkvDurabilityDiffers
         expr: min by (job) (redis_durability_quorum) < max by (job) (redis_durability_quorum)

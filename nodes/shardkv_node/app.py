@@ -1,8 +1,6 @@
 """Assembles a node: configuration, engine, client sockets, cluster bus, timers and signals. ``Node.serve`` starts all
 of its tasks."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import signal
@@ -26,6 +24,7 @@ from shardkv.engine.modules import redis_libraries
 from shardkv.engine.modules.tables import load_config, tables_of
 from shardkv.extensions import PURE
 from shardkv.keyspace.table import seed_hash
+from shardkv.persist.loading import LoadProgress
 from shardkv.state.versions import REDIS_VERSION, SHARDKV_VERSION
 
 from .clients.listeners import Listeners, ListenFault, UnixListener
@@ -34,13 +33,16 @@ from .clients.script_debugging import end_debuggers
 from .clients.tls import TlsFault
 from .cluster.migration.by_key import MigrateSender
 from .cluster.nodes_file import NodesFileFault
-from .disk.acl_file import UsersFault, kept_lines, load_users, refuse_bad_users
+from .disk.acl_file import UsersFault, declared_users, load_users
 from .disk.aof import AppendOnly
-from .disk.data_folder import warn_if_unwritable
+from .disk.config_file import ConfigFile
+from .disk.first_load import FirstLoad
 from .disk.loading import LoadFault
-from .disk.secret_file import take_secrets, warn_of_readable_secrets
+from .disk.own_files import OwnFiles
+from .disk.secret_file import IS_PLACEHOLDER, option_with_placeholder, take_secrets, warn_of_readable_secrets
 from .disk.shared_config_file import SharedConfigFault, read_shared
 from .disk.snapshots import Snapshots
+from .losses import what_can_be_lost
 from .metrics.server import MetricsServer
 from .process import clock, process, sigterm
 from .process.crashes import Crashes
@@ -82,7 +84,8 @@ class StartFault(Exception):
 
 def run(line: cmdline.CommandLine, *, read_file: ReadFiles, read_stdin: Callable[[], str]) -> int:
     """Run a node with this command line until shutdown and return the exit code. Raises ConfigFault and StartFault."""
-    config, config_file, lines = configure(line, read_file=read_file, read_stdin=read_stdin)
+    config, path, lines = configure(line, read_file=read_file, read_stdin=read_stdin)
+    config_file = None if path is None else ConfigFile(path, read_file)
     log = prepare(config, lines)
     shared = take_shared_options(config, log)
     pin_installation()
@@ -125,7 +128,7 @@ def run(line: cmdline.CommandLine, *, read_file: ReadFiles, read_stdin: Callable
 def prepare(config: Config, lines: Sequence[Line]) -> Log:
     """Change to ``dir``, open the log and read the secrets. Raises ConfigFault with the offending line."""
     refuse_renames(config, lines)
-    refuse_bad_users(config, lines)
+    declared_users(config, lines)
     try:
         os.chdir(config.dir or ".")
     except OSError as error:
@@ -147,6 +150,8 @@ def prepare(config: Config, lines: Sequence[Line]) -> Log:
         take_secrets(config, log)
     except (OSError, ValueError) as error:
         raise fault_of("cluster-auth-secret-file", lines, error) from error
+    if (option := option_with_placeholder(config)) is not None:
+        raise fault_of(option, lines, ValueError(IS_PLACEHOLDER))
     warn_of_readable_secrets(config, lines, log)
     for line in lines:
         if remark := encoding_warning(line.source, line.number, line.text):
@@ -217,7 +222,12 @@ class Node:
     """The components of one node, wired together."""
 
     def __init__(
-        self, config: Config, config_file: Path | None, log: Log, supervisor: Supervisor, shared: Entries | None = None
+        self,
+        config: Config,
+        config_file: ConfigFile | None,
+        log: Log,
+        supervisor: Supervisor,
+        shared: Entries | None = None,
     ) -> None:
         self.config = config
         self._shared = shared or {}
@@ -228,11 +238,13 @@ class Node:
         self.world = NodeWorld(config, log, config_file, secrets.token_hex(20))
         self.engine = self.world.engine = Engine(config, self.world, self.random, clock.stopwatch)
         self.world.children.forked = partial(self.engine.statistics.instruments.record_latency, "fork")
-        self.snapshots = self.world.snapshots = Snapshots(self.engine, self.world.children, log)
+        files = OwnFiles(self.engine, log)
+        self.snapshots = self.world.snapshots = Snapshots(self.engine, files, self.world.children, log)
         self.append_only = self.world.append_only = AppendOnly(self.engine, self.snapshots, self.world.children, log)
+        self._first_load = FirstLoad(self.engine, files, self.snapshots, self.append_only, log)
         self.world.supervised = supervisor.kind
         self.supervisor = supervisor
-        self._title = ProcessTitle(config, config_file)
+        self._title = ProcessTitle(config, config_file.path if config_file else None)
         self._kernel_settings = KernelSettings(config, self._is_replica, log)
         self.world.children.born += [self._title.show_child, self._kernel_settings.born]
         self._service_jobs = ServiceJobs(self.engine)
@@ -260,7 +272,7 @@ class Node:
         )
         log("notice", "Configuration loaded")
         self.world.log_idle_options(config.options)
-        warn_if_unwritable(config, log)
+        self.snapshots.check_folder()
         log.node_is_here(self._is_replica)
         allowed = process.raise_descriptor_limit(config.maxclients)
         if allowed < config.maxclients:
@@ -275,16 +287,16 @@ class Node:
             raise StartFault(f"locale-collate: {fault}") from fault
         load_users(self.engine.clients.access, config, log)
         start_with_users(self.engine.clients.access, config, self._shared, log)
-        self.world.user_lines = partial(kept_lines, self.engine.clients.access, config)
         self.reactor = Reactor(self.engine, log)
         self.world.reactor = self.reactor
         self.world.migrating = MigrateSender(self.reactor, self.world.cluster_tls)
-        self.append_only.reactor = self.reactor
+        self.append_only.serve_with(self.reactor)
         self.world.exit_inside_script = self._exit_inside_script
         self.world.shutdown_hooks += [self.append_only.before_shutdown, self.snapshots.before_shutdown]
         self.world.on_options_changed += [
             self._kernel_settings.options_changed,  # first, because this step and the next can fail
             self.append_only.options_changed,
+            self.snapshots.options_changed,
             self.engine.replication.options_changed,
             self._title.options_changed,
             self.watchdog.options_changed,
@@ -299,7 +311,9 @@ class Node:
         self.world.listeners = self.listeners
         self.listeners.open(config.bind, config.port)
         self._open_tls()
-        self.metrics = MetricsServer(self.engine, self.reactor.reception.denies)
+        self.metrics = self.world.metrics = MetricsServer(
+            self.engine, self.reactor.reception.denies, self.world.tls.server_context
+        )
         self.world.metrics_listeners = Listeners(self.metrics.listen, self.metrics.stop_listening, config.tcp_backlog)
         self.world.metrics_listeners.open(config.bind, config.metrics_port)
         if config.unixsocket:
@@ -311,12 +325,12 @@ class Node:
             from .cluster.cluster import ClusterNode  # a standalone node starts sooner without it
             from .cluster.reset import NodeReset
 
+            nodes_conf, derivation = Path(config.cluster_config_file), self.world.derivation
             self.cluster = self.world.cluster = ClusterNode(
-                self.engine, self.reactor, config, log, Path(config.cluster_config_file), self.world.tls, self._shared
+                self.engine, self.reactor, derivation, log, nodes_conf, self.world.tls, self._shared
             )
             self.cluster.open()
             shared, retention = self.cluster.shared, self.replication.retention
-            assert retention is not None
             self.cluster.reset = NodeReset(self.engine, shared, self.snapshots, self.append_only, retention)
             self.replication.client.may_dial = self.cluster.may_sync
             self.cluster.redial = self.replication.client.redial
@@ -324,14 +338,21 @@ class Node:
         self.engine.time.begin(clock.unix_ms())
         self.engine.readiness.snapshots.last_save = self.world.started // 1000
         self._show_banner()
-        if config.appendonly or config.preload_file:
-            self.append_only.open()
-        else:
-            self.snapshots.open()
+        self._first_load.open()
+        self._derive_for_role()
         self._title.show()
         self._kernel_settings.take()
         self._crashes.watch()
-        self.replication.role_changed = self._kernel_settings.role_changed
+        self.replication.role_changed = self._role_changed
+
+    def _role_changed(self) -> None:
+        self._kernel_settings.role_changed()
+        self._derive_for_role()
+
+    def _derive_for_role(self) -> None:
+        self.world.derivation.is_replica = self._is_replica()
+        if self.world.derivation.update():
+            self.append_only.role_changed()
 
     def _write_pid_file(self) -> None:
         if self.config.pidfile or self.config.daemonize:
@@ -429,16 +450,11 @@ class Node:
     async def _load_and_start(self, nursery: trio.Nursery) -> None:
         """Load the data from disk while clients get LOADING, then start the tasks that work on keys."""
         try:
-            if self.config.appendonly:
-                await self.append_only.load()
-                self.append_only.start()
-            elif self.config.preload_file:
-                await self.append_only.load()
-            else:
-                await self.snapshots.load()
+            await self._first_load.load()
             if self.cluster is not None:
                 self.cluster.claim_loaded()
         except LoadFault as fault:
+            self.engine.begin_loading(LoadProgress(clock.unix_ms() // 1000, 0))  # Clients are served until the exit.
             self.fault = fault  # reported last
             self.world.stopping.set()
             return
@@ -457,6 +473,7 @@ class Node:
         side_task("Counting key sizes", count_key_sizes, self.engine)
         side_task("Running services", self._service_jobs.run, self.reactor)
         side_task("Starting a snapshot", self.snapshots.run)
+        self.log("notice", what_can_be_lost(self.engine))
         if self.listeners:
             self.log("notice", "Ready to accept connections tcp")
         if self.world.tls_listeners:

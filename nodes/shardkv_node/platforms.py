@@ -1,7 +1,5 @@
 """What a node needs of the system, where Linux, macOS and other C libraries than glibc differ."""
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import fcntl
@@ -53,6 +51,28 @@ def sync(descriptor: int, *, data_only: bool = False) -> None:
             if error.errno not in _UNSUPPORTED:
                 raise
     (getattr(os, "fdatasync", os.fsync) if data_only else os.fsync)(descriptor)
+
+
+#: The flags of a file whose writes bypass the kernel's cache, and return when they are on disk.
+WRITE_THROUGH: Final[int] = getattr(os, "O_DIRECT", 0) | os.O_DSYNC
+#: The magic numbers of Btrfs, ZFS and bcachefs, which write each change to a new place, and of tmpfs.
+_NOT_IN_PLACE: Final = (0x9123683E, 0x2FC12FC1, 0xCA451A4E, 0x01021994)
+
+
+@cache
+def boot_id() -> str:
+    """What changes whenever the kernel loses its cache of the files, or an empty string if the system does not tell."""
+    with suppress(OSError), open("/proc/sys/kernel/random/boot_id", encoding="ascii") as file:
+        return file.read().strip()
+    return ""
+
+
+def overwrites_in_place(folder: os.PathLike[str]) -> bool:
+    """Whether overwriting a block with ``WRITE_THROUGH`` is durable, and cheaper than an fsync of a growing file."""
+    status = (ctypes.c_ulong * 32)()  # ``struct statfs`` begins with the magic number.
+    if sys.platform != "linux" or libc().statfs(os.fsencode(folder), status):
+        return False
+    return status[0] & 0xFFFFFFFF not in _NOT_IN_PLACE
 
 
 def widen_pipe(descriptor: int, size: int) -> None:

@@ -1,11 +1,9 @@
 """The engine's access to its process: files, client sockets and the log."""
 
-from __future__ import annotations
-
 import os
 import platform
-import re
 import secrets
+import shutil
 import sys
 from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -15,11 +13,10 @@ from typing import TYPE_CHECKING, Final
 import trio
 
 from shardkv.commands.keys.migrate import MigrateBatch, Outcome
-from shardkv.config import Config, rewrite
-from shardkv.config.quoting import quote
+from shardkv.config import Config
+from shardkv.config.derivation import Derivation
 from shardkv.config.schema import set_failed
-from shardkv.config.texts import read_text
-from shardkv.errors import ReplyError
+from shardkv.errors import Loading, ReplyError
 from shardkv.scripting.debugger import Conversation
 from shardkv.state.client_pause import FOREVER, Reason
 from shardkv.state.session import Session
@@ -31,10 +28,10 @@ from .clients.script_debugging import Line, debug_in_a_fork
 from .clients.tls import Tls, TlsFault, UnusableCertificate
 from .cluster.migration.by_key_blocking import carry_now
 from .disk import acl_file
-from .disk.durable_files import close, write_atomically
+from .disk.durable_files import close
 from .disk.loading import LoadFault
 from .disk.saving_child import Children
-from .disk.secret_file import PRIVATE, SECRETS, keep_secrets, parse_secrets
+from .disk.secret_file import IS_PLACEHOLDER, SECRETS, keep_secrets, option_with_placeholder, parse_secrets
 from .process import clock, collation, process
 from .process.logs import exit_process
 from .process.shutdown import Shutdown
@@ -47,7 +44,9 @@ if TYPE_CHECKING:
     from .cluster.cluster import ClusterNode
     from .cluster.migration.by_key import MigrateSender
     from .disk.aof import AppendOnly
+    from .disk.config_file import ConfigFile
     from .disk.snapshots import Snapshots
+    from .metrics.server import MetricsServer
     from .process.logs import Log
     from .replication.manager import ReplicationManager
 
@@ -72,13 +71,15 @@ class NodeWorld:
     tls_listeners: Listeners
     metrics_listeners: Listeners
     endpoint_listeners: Listeners
+    metrics: MetricsServer
     migrating: MigrateSender
     snapshots: Snapshots
     append_only: AppendOnly
     replication: ReplicationManager
 
-    def __init__(self, config: Config, log: Log, config_file: Path | None, run_id: str) -> None:
+    def __init__(self, config: Config, log: Log, config_file: ConfigFile | None, run_id: str) -> None:
         self.config = config
+        self.derivation = Derivation(config, shutil.disk_usage(".").free)
         self.config_file = config_file
         self.run_id = run_id
         self.started = clock.unix_ms()
@@ -90,7 +91,6 @@ class NodeWorld:
         self._closed_ports: list[Listeners | UnixListener] = []  #: by a shutdown that may still fail
         self.supervised = "no"
         self.tls = Tls(config, log)
-        self.user_lines: Callable[[], list[str]] = list  #: the ``user`` lines for CONFIG REWRITE
         self.on_options_changed: list[Callable[[frozenset[str]], None]] = []
         self._resident = self._measured_at = 0
         self.children = Children(log)
@@ -103,45 +103,23 @@ class NodeWorld:
         if self.config_file is None:
             raise ReplyError("ERR The server is running without a config file")
         try:
-            try:
-                old = read_text(self.config_file.read_bytes())
-            except FileNotFoundError:
-                old = ""
-            modules = [f"loadmodule {quote(name)}" for name, *_ in self.config.loadmodule]
-            extra = {"loadmodule": modules, "user": self.user_lines()}
-            extra |= {option.name: [] for option in SECRETS if self.config.cluster_auth_secret_file}
-            # The cluster stores these for shardkv-admin, and versions before 0.9.0 would not start with them.
-            extra |= {"cluster-replicas": [], "cluster-host-change": []}
-            text = rewrite.rewrite(old, self.config, extra=extra)
-            self._refuse_unusable(text)
-            write_atomically(self.config_file, text.encode("utf-8", "surrogateescape"), self._config_mode(text))
+            self.config_file.rewrite(self.config, self.engine.clients.access)
         except OSError as error:
             self._log("warning", f"CONFIG REWRITE failed: {error.strerror}")
             raise ReplyError(f"ERR Rewriting config file: {error.strerror}") from error
+        except ReplyError as error:
+            self._log("warning", f"CONFIG REWRITE failed: {error.text.partition(': ')[2]}")
+            raise
         self._log("notice", "CONFIG REWRITE executed with success.")
-
-    def _config_mode(self, text: str) -> int:
-        """Only its owner may read a file with a secret, or one that only the owner could read before."""
-        assert self.config_file is not None
-        config = self.config
-        has_secret = any(option.sensitive and not config.is_default(option) for option in config.options.values())
-        if has_secret or re.search(r"^user .*#", text, re.MULTILINE) or not self.config_file.exists():
-            return PRIVATE
-        return self.config_file.stat().st_mode & 0o777
-
-    def _refuse_unusable(self, text: str) -> None:
-        """Raise ReplyError if a node could not start from this configuration file."""
-        config = self.config
-        reason = rewrite.why_unreadable(text, config)
-        if not config.unixsocket and not (config.bind and (config.port or config.tls_port)):
-            reason = "it would listen nowhere"
-        if reason:
-            self._log("warning", f"CONFIG REWRITE failed: a node could not start from the file: {reason}")
-            raise ReplyError(f"ERR Rewriting config file: a node could not start from it: {reason}")
 
     def options_changed(self, names: Iterable[str]) -> None:
         """Apply changed options. If one fails, raises ReplyError and changes nothing."""
         changed = frozenset(names)
+        changed |= self.derivation.update(changed)
+        if "appendonly" in changed and (self.engine.readiness.loading or self.engine.readiness.loading_aside):
+            raise Loading
+        if (option := option_with_placeholder(self.config)) is not None:
+            raise set_failed(option, IS_PLACEHOLDER)
         with ExitStack() as afterwards, ExitStack() as undo:
             self._apply(changed, undo, afterwards)
             undo.pop_all()
@@ -157,8 +135,8 @@ class NodeWorld:
                 self.log("notice", f"{option.name} is {option.effect}")
         if "durability" in names and config.durability == "quorum" and not config.cluster_enabled:
             self.log("warning", "WARNING durability quorum has no effect without cluster-enabled yes")
-        if "replica-priority" in names and config.cluster_enabled and config.replica_priority != 100:
-            self.log("warning", "WARNING replica-priority has no effect in a cluster; see cluster-replica-no-failover")
+        if "replica-priority" in names and config.cluster_enabled and config.replica_priority not in (0, 100):
+            self.log("warning", "WARNING replica-priority has no effect in a cluster, unless it is 0")
 
     def _apply(self, changed: frozenset[str], undo: ExitStack, afterwards: ExitStack) -> None:
         """Apply each change and register its undo, in case a later one fails."""
@@ -419,6 +397,7 @@ class NodeWorld:
     def serve_others(self) -> None:
         """Let the reactor process other clients' requests during a slow script."""
         self.reactor.serve_meanwhile()
+        self.metrics.serve_meanwhile()
         if self.stopping.is_set():
             self.exit_inside_script()
 
@@ -477,7 +456,7 @@ class NodeWorld:
             "python": _PYTHON,
             "compiler": _COMPILER,
             "executable": sys.executable,
-            "config_file": str(self.config_file or ""),
+            "config_file": str(self.config_file.path) if self.config_file else "",
             "supervised": self.supervised,
             "multiplexing": platforms.MULTIPLEXING,
             "io_threads_active": hasattr(self, "reactor") and self.reactor.threads_active,

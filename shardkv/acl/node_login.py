@@ -1,12 +1,10 @@
 """How nodes that have a ``cluster-auth-secret`` log in to each other, whatever the users' passwords are."""
 
-from __future__ import annotations
-
 import hmac
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
-from ..config.quoting import to_bytes
+from ..utf8 import to_bytes
 
 if TYPE_CHECKING:
     from ..config import Config

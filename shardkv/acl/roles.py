@@ -4,11 +4,9 @@ Valkey allows a request if any selector of the user or of its roles does. So eac
 selectors when the file is read, and the roles themselves are not kept.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
-from ..config.quoting import to_text
+from ..utf8 import to_text
 from .catalog import Catalog
 from .rules import UNKNOWN, RuleFault, Unmatched, joined, selectors_of
 from .selector import Selector

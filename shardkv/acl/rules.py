@@ -1,12 +1,11 @@
 """Applies ACL SETUSER rules to a user or selector. Invalid rules get Redis's error texts."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from ..config.quoting import split_words, to_bytes, to_text
+from ..config.quoting import split_words
+from ..utf8 import to_bytes, to_text
 from .catalog import Catalog
 from .selector import READ, WRITE, Selector
 from .user import User, hashed

@@ -1,12 +1,10 @@
 """An ACL selector: the commands, keys and channels that it allows, and their form as rules."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from enum import IntEnum
-from typing import Final, TypeAlias
+from typing import Final
 
-from ..config.quoting import to_text
+from ..utf8 import to_text
 from ..values.globs import Matcher, glob
 from .catalog import Catalog, Listed
 
@@ -14,7 +12,7 @@ from .catalog import Catalog, Listed
 READ: Final = 1
 WRITE: Final = 2
 #: (position, need). For a key, need is its permission bits; for a channel, whether it is a pattern.
-Use: TypeAlias = tuple[int, int]
+type Use = tuple[int, int]
 
 _LETTERS: Final = {READ: "%R~", WRITE: "%W~", READ | WRITE: "~"}
 

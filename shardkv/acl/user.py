@@ -1,14 +1,12 @@
 """An ACL user: its status, passwords and permissions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from hashlib import sha256
 from hmac import compare_digest
 from typing import Final
 
-from ..config.quoting import to_text
 from ..extensions import SharedField
+from ..utf8 import to_text
 from .selector import READ, Reason, Selector, Use
 
 #: A dummy hash to compare with, so that an unknown user takes as long as a wrong password.
@@ -104,6 +102,15 @@ class User:
         if any(selector.reads_every_key for selector in self.selectors):
             return keys
         return [key for key in keys if any(selector.allows_key(key, READ) for selector in self.selectors)]
+
+    @property
+    def may_use_every_key(self) -> bool:
+        """Whether no key's name is hidden from this user."""
+        return any(selector.all_keys or b"*" in selector.keys for selector in self.selectors)
+
+    def may_use(self, key: bytes) -> bool:
+        """Whether some selector allows to read or to write a key. The user learns the names of no other keys."""
+        return any(selector.allows_key(key, 0) for selector in self.selectors)
 
     def is_granted_by_name(self, command: str) -> bool:
         """Whether a rule allows this very command, rather than a category that has it."""

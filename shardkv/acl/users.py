@@ -1,14 +1,12 @@
 """The users of a node: created, changed and deleted by rules, and loaded from and saved to ACL files."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import filterfalse
 from sys import getsizeof
 from typing import Final
 
 from ..config.hints import NO_BREAK
-from ..config.quoting import to_bytes, to_text
+from ..utf8 import to_bytes, to_text
 from .catalog import Catalog
 from .roles import Roles, is_about_roles
 from .rules import UNKNOWN, RuleFault, Unmatched, apply, is_name, joined

@@ -9,8 +9,6 @@ which is the hash of the next. It announces the first in its headers, which the 
 one more. Nobody else can compute the next value, and a value that is sent again does not count.
 """
 
-from __future__ import annotations
-
 from hashlib import sha256
 from typing import TYPE_CHECKING, Final
 
@@ -46,12 +44,12 @@ def read_hint(data: bytes) -> Hinted:
     return Hinted(data[len(MAGIC) : -VALUE_SIZE].decode("latin-1"), data[-VALUE_SIZE:])
 
 
-def learn_chain(peer: Peer, announced: bytes | None) -> None:
+def learn_chain(peer: Peer, announced: bytes) -> None:
     """Record the value in a peer's header, if it is a new one. The next hint may still follow the last one instead,
     because a header that is sent during a slow request has the value from before that request."""
     hints = peer.hints
     if announced != hints.announced:
-        hints.announced, hints.predecessors = announced, (*hints.predecessors[:1], announced or b"")
+        hints.announced, hints.predecessors = announced, (*hints.predecessors[:1], announced)
 
 
 def receive_hint(core: Core, event: Hinted) -> None:

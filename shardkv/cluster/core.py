@@ -11,8 +11,6 @@ One module also writes each part of a ``Peer``, and the view, which is immutable
 replaces. All modules add to ``out``, the effects that the current event has had so far.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import lru_cache
@@ -26,7 +24,6 @@ from .bus.messages import (
     STOPPING,
     UNCONFIRMED,
     UNSETTLED,
-    VERSION,
     Header,
     Message,
     Pong,
@@ -107,7 +104,7 @@ class Core:
         self.manual = ManualFailover()
         self.resignation = Resignation()
         must_compare = has_replicas and not view.newborn
-        self.comparison = Comparison(now, pending=must_compare, electable_since=now, is_alone=not view.shard_mates)
+        self.comparison = Comparison(now, pending=must_compare, is_alone=not view.shard_mates)
         self.promises = Promises(view, now, view.longest_lease_ms / 1000 or settings.node_timeout)
         self.voters_change_until = now
         """Until this time another node may be in the middle of a change of voters."""
@@ -175,16 +172,8 @@ class Core:
         view, me = self.view, self.view.me
         if me.slots or me.is_replica:
             return bool(me.slots)
-        is_replaceable = (view.shard_mates and view.assigned) or (
-            self.as_primary.leases.was_needed and self.succession.taking
-        )
-        return bool(is_replaceable) and not self.has_older_electors(me.shard_id)
-
-    def has_older_electors(self, shard: str) -> bool:
-        """Whether a voter or a node of a shard runs a version before 0.9.0. Such a version elects only replicas of
-        primaries with slots, and grants leases only to those primaries."""
-        older = (self.view.nodes[peer.id] for peer in self.peers.values() if peer.announced.release.names_no_leader)
-        return any(node.shard_id == shard or self.view.votes(node) for node in older)
+        is_about_to_take = self.as_primary.leases.was_needed and self.succession.taking
+        return bool((view.shard_mates and view.assigned) or is_about_to_take)
 
     @property
     def replicated_state(self) -> SlotState | None:
@@ -486,12 +475,13 @@ class Core:
                 metrics_port=me.metrics_port,
                 process=self.process,
                 hint=self.settings.last_hint,
-                version=VERSION,
                 summary=summary,
                 leader=leader,
                 fence=self.fence.offset,
                 given_up=_checksum(view.given_up),
                 requested_until=self.manual.requested_until,
+                wish=self.settings.wish,
+                has_quorum=self.settings.quorum,
             )
         return last.header
 

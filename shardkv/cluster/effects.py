@@ -52,10 +52,8 @@ sends requests on it, and replies return on the same link.
     Log one line at this level.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Literal, TypeAlias
+from typing import TYPE_CHECKING, Literal
 
 from shardkv.resp.replies import Reply
 
@@ -67,7 +65,7 @@ from .topology.view import ClusterView
 if TYPE_CHECKING:
     from .bus.messages import Message
 
-Level: TypeAlias = Literal["debug", "verbose", "notice", "warning"]
+type Level = Literal["debug", "verbose", "notice", "warning"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -188,7 +186,7 @@ class Log:
     text: str
 
 
-Effect: TypeAlias = (
+type Effect = (
     Persist
     | Connect
     | Disconnect

@@ -1,10 +1,8 @@
 """The events that ``ClusterMachine.handle`` accepts."""
 
-from __future__ import annotations
-
 from dataclasses import KW_ONLY, dataclass
 from enum import Enum, auto
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from .failover.position import Position
 from .migration.slot_state import SlotState
@@ -16,7 +14,7 @@ if TYPE_CHECKING:
     from .bus.messages import Message
     from .topology.view import ClusterView
 
-LinkId: TypeAlias = int
+type LinkId = int
 """A bus connection. Positive: outbound, numbered by the machine (``Connect``). Negative: inbound, numbered by the bus
 with -1, -2, ... Numbers are never reused."""
 
@@ -32,7 +30,6 @@ class Credential(Enum):
     NOT_NEEDED = auto()  #: this node has no password, or a secret without which there is no link
     PROVEN = auto()
     MISSING = auto()  #: it has no password, or another one
-    UNSUPPORTED = auto()  #: it runs a release that cannot prove a password
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,6 +107,7 @@ class Progress:
     - ``copies`` admits a replica only if ``awaited`` shows that replies already wait for it.
     - ``is_restored``, ``has_last_write`` and ``is_resync_ordered`` decide whether data are erased. The first is fixed
       once the node has loaded its files, and the node reports the others before it asks about a snapshot.
+    - ``earlier_copies`` is fixed once the node has loaded its files, and ends with ``copy_id``.
     - The other fields decide only how soon the machine reacts.
     """
 
@@ -122,6 +120,8 @@ class Progress:
     """The dataset is still being loaded from disk."""
     copy_id: str = ""
     """The id of this node's copy (``in_sync.Copy``)."""
+    earlier_copies: tuple[str, ...] = ()
+    """The ids of this node's copies before its restart, if its AOF had every write that those have acknowledged."""
     copies: tuple[CopyState, ...] = ()
     awaited: int = 0
     """The serial number of the last ``AwaitCopies`` that the engine has received."""
@@ -134,7 +134,7 @@ class Progress:
     """On a primary, the last ``machine.slot_state`` that the in-sync replicas have acknowledged. Without an in-sync
     set, the connected replicas that have not failed count."""
     disk_fault: bool = False
-    """Writes are refused, because the AOF or a snapshot cannot be written."""
+    """Writes are refused, because the AOF or a snapshot cannot be written, or they wait for a sync that hangs."""
     full_syncs: int = 0
     """How many replicas are getting a full sync from this node."""
     replicated_offset: int = 0
@@ -215,7 +215,7 @@ class Resolved:
     places: tuple[tuple[str, int], ...]
 
 
-Event: TypeAlias = (
+type Event = (
     Tick
     | Inherited
     | Received

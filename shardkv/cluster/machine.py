@@ -39,8 +39,6 @@ nodes.conf. Effects must be performed in order, the clocks' rates must differ by
 not go back to an earlier state. ``membership`` limits the harm of a disk that does.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import reduce
 from operator import attrgetter, or_
@@ -105,7 +103,8 @@ from .migration.strays import tend_strays
 from .migration.succession import receive_slot_state, tend_succession
 from .peers import Liveness
 from .phases import Standing
-from .quorum.durability import is_member, is_standby, receive_stored
+from .quorum.agreement import NoQuorum, why_no_quorum
+from .quorum.durability import is_member, is_standby, may_be_forced, receive_stored
 from .quorum.leading import admits, ask_anew, stop_leading
 from .routine import is_at_rest, is_routine
 from .serving import advance
@@ -245,6 +244,16 @@ class ClusterMachine:
     def is_standby(self) -> bool:
         """Whether this replica is outside that set only because another replica is faster."""
         return is_standby(self._core)
+
+    @property
+    def why_no_quorum(self) -> NoQuorum | None:
+        """Why this node should have ``durability local``, unless it was given another (``agreement.py``)."""
+        return why_no_quorum(self._core)
+
+    @property
+    def may_be_forced(self) -> bool:
+        """Whether that set lets CLUSTER FAILOVER FORCE promote this replica."""
+        return may_be_forced(self._core)
 
     @property
     def is_admitting(self) -> bool:
@@ -421,7 +430,7 @@ class ClusterMachine:
         has_new_ports = (before.endpoint_port, before.replica_port) != (settings.endpoint_port, settings.replica_port)
         has_new_ports |= before.metrics_port != settings.metrics_port
         has_new_hints = 0 < before.hint_chains < settings.hint_chains  # A slow request may precede the next message.
-        if has_new_ports or has_new_hints:
+        if has_new_ports or has_new_hints or before.wish is not settings.wish:
             announce(core)
         if before.node_timeout != settings.node_timeout:  # The next renewals and pings were timed by the old one.
             renew_lease_now(core)
@@ -556,11 +565,6 @@ class ClusterMachine:
         """Whether this node logs in to another by the cluster's secret."""
         peer = self._core.peers.get(node)
         return self._core.settings.has_secret and (peer is None or peer.announced.takes_secret)
-
-    def shares_config(self, node: NodeId) -> bool:
-        """Whether a node's release takes over the cluster's options and users."""
-        peer = self._core.peers.get(node)
-        return peer is not None and peer.announced.shares_config
 
     def speaker(self, link: int) -> NodeId | None:
         """The node at the other end of a link, for CLUSTER LINKS; None while unknown."""

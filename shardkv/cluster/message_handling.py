@@ -5,8 +5,6 @@ role; then claims; gossip last. Pings and meets are answered on the link they ca
 unknown node can only change state with ``Meet``.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -65,8 +63,9 @@ from .membership.discovery import found
 from .membership.given_up import compare_given_up, keep_out, receive_given_up
 from .membership.identity import check_own_records, is_away, resume_voting
 from .membership.meetings import must_wait, prolong_handshake, receive_answer
+from .membership.other_clusters import is_of_another_cluster
 from .membership.rollbacks import check_for_rollback
-from .migration.handover import read_outcome_from_pong, receive_outcome
+from .migration.handover import receive_outcome
 from .migration.slot_claims import learn_current_epoch, receive_slot_claims, receive_update, settle_collision
 from .migration.strays import receive_strays
 from .migration.succession import learn_moves
@@ -74,9 +73,8 @@ from .migration.taking import receive_withdrawal
 from .peers import Peer
 from .quorum.durability import receive_sync_request
 from .quorum.leading import receive_sync_ack, repeat_sync_request
-from .releases import release_of, release_of_acceptor
 from .timing import SLOW_ANSWER
-from .topology.leaders import has_left, later_leader, leader_named_by, learn_leader, receive_correction
+from .topology.leaders import has_left, later_leader, learn_leader, receive_correction
 from .topology.nodes import FAILING, HANDSHAKE, MASTER, NOFAILOVER, SLAVE, Node
 from .voters.ballots import open_vote
 from .voters.changes import adopt_list, receive_voters_ack, receive_voters_request
@@ -150,7 +148,6 @@ def handle_message(core: Core, event: Received) -> None:
             _learn(core, peer, header, link)
         receive_sync_request(core, peer, message, link)
     elif isinstance(message, SyncAck):
-        peer.announced.release = release_of_acceptor(message)
         receive_sync_ack(core, peer, message)
     elif isinstance(message, OffsetRequest):
         receive_offset_request(core, message, link)
@@ -216,7 +213,7 @@ def _learn_epoch_and_voters(core: Core, header: Header) -> None:
     learn_current_epoch(core, header)
     if core.view.voters_before_reset.ids:
         resume_voting(core, header)
-    if header.voters is not None and header.voters > core.view.voter_list:
+    if header.voters > core.view.voter_list:
         adopt_list(core, header.voters)
 
 
@@ -226,9 +223,9 @@ def _record_announced(core: Core, peer: Peer, header: Header) -> None:
     announced.summary, announced.relay_key = header.summary, header.relay_key
     announced.offset, announced.keys, announced.position = header.offset, header.keys, header.position
     announced.is_in_shard = header.shard_id == core.view.me.shard_id or header.primary == core.view.myself
+    announced.my_config_epoch = header.config_epoch if header.primary == core.view.myself else 0
     announced.discovered, announced.is_stopping = bool(header.mflags & DISCOVERED), bool(header.mflags & STOPPING)
-    announced.shares_config, announced.takes_secret = header.shared is not None, header.takes_secret
-    announced.release = release_of(header, announced.release)
+    announced.takes_secret, announced.wish, announced.has_quorum = header.takes_secret, header.wish, header.has_quorum
 
 
 def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, known: bool) -> None:
@@ -240,15 +237,14 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
             learn_own_address(core, event.local_ip)
         if isinstance(message, Meet) and not known:
             if not must_wait(core, header.sender):
-                _greet(core, event, header)
-                absorb(core, None, message.gossip)
+                _greet(core, event, message)
             elif (handshake := core.handshake_at(header.ip or event.peer_ip, header.bus_port)) is not None:
                 core.remove_nodes([handshake])  # The banned node carries the MEET on.
         news = () if isinstance(message, Ping) and message.briefly else compose(core, header.sender)
         leader, vote = later_leader(core, header), open_vote(core, header.shard_id)
         verdict = distrusts(core, header), None if leader is None else (header.shard_id, leader), vote
         core.send(link, Pong(core.header, news, forgotten(core), known, core.now, *verdict))
-    if is_outbound(link) and not _identify(core, event, header):
+    if is_outbound(link) and not _identify(core, event, message):
         return
     peer = core.peers.get(header.sender)
     if peer is None:
@@ -273,8 +269,6 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
         receive_open_vote(core, message.open_vote)
         if is_outbound(link):
             receive_correction(core, core.view.nodes[peer.id], message)
-        if is_outbound(link) and core.doubts.by_offer:
-            read_outcome_from_pong(core, peer, header)
     compare_given_up(core, header, link)
     if message.forgotten:
         apply_forgotten(core, message.forgotten)
@@ -325,7 +319,7 @@ def _learn(core: Core, peer: Peer, header: Header, link: int) -> None:
 
 def _learn_leader(core: Core, peer: Peer, header: Header, link: int) -> None:
     before = core.view.leader_of(header.shard_id)
-    learn_leader(core, header.shard_id or peer.id, leader_named_by(core, header))
+    learn_leader(core, header.shard_id or peer.id, header.leader)
     leader = core.view.leader_of(header.shard_id)
     if leader is not None and leader.id == peer.id and (before is None or before.id != peer.id):
         trust_elected(core, peer)
@@ -351,8 +345,16 @@ def _is_older(header: Header, other: Header | None) -> bool:
 # Identity -----------------------------------------------------------------------------------------------------------
 
 
-def _greet(core: Core, event: Received, header: Header) -> None:
-    """Handle MEET from an unknown node: connect back, using a temporary id until it replies with its own."""
+def _greet(core: Core, event: Received, meet: Meet) -> None:
+    """Handle MEET from an unknown node. If that seems to be of another cluster, only its answer to a ping decides."""
+    is_welcome = not is_of_another_cluster(core, meet)
+    _connect_back(core, event, meet.header, meets=is_welcome)
+    if is_welcome:
+        absorb(core, None, meet.gossip)
+
+
+def _connect_back(core: Core, event: Received, header: Header, *, meets: bool) -> None:
+    """Begin a handshake, with a temporary id until the node replies with its own."""
     ip = header.ip or event.peer_ip
     if not ip or core.handshake_at(ip, header.bus_port) is not None:
         return
@@ -363,29 +365,37 @@ def _greet(core: Core, event: Received, header: Header) -> None:
         temporary_id, ip=ip, port=header.port, tls_port=header.tls_port, bus_port=header.bus_port, flags=HANDSHAKE
     )
     core.admit([node])
-    # Send MEET too, in case the peer's own handshake fails.
-    core.peers[temporary_id].pings.start_meeting()
+    if meets:  # Send MEET too, in case the peer's own handshake fails.
+        core.peers[temporary_id].pings.start_meeting()
 
 
-def _identify(core: Core, event: Received, header: Header) -> bool:
+def _identify(core: Core, event: Received, message: Ping | Meet | Pong) -> bool:
     """Check that the expected node answered on an outbound link. Returns whether to process the message further."""
-    link = event.link
+    link, header = event.link, message.header
     about = core.bus.links[link]
     node = core.view.nodes[about]
     if node.flags & HANDSHAKE:
         peer = core.peers.get(header.sender)
-        was_reset = isinstance(event.message, Pong) and core.peers[about].pings.shows_reset(event.message)
+        was_reset = isinstance(message, Pong) and core.peers[about].pings.shows_reset(message)
         if peer is not None or header.sender == core.view.myself or was_reset:
             # The address belongs to a known node, to this one, or to one that was reset since the MEET.
             if peer is not None:
                 relocate(core, peer, node.ip, node.port, node.tls_port, node.bus_port)
-                if isinstance(event.message, Pong) and not event.message.recognised:  # It has forgotten this node.
+                if isinstance(message, Pong) and not message.recognised:  # It has forgotten this node.
                     peer.pings.start_meeting()
-                    receive_answer(core, peer, event.message)
+                    receive_answer(core, peer, message)
             core.remove_nodes([about])
             return False
         if must_wait(core, header.sender):
             prolong_handshake(core, core.peers[about], header)
+            return False
+        if is_of_another_cluster(core, message):
+            core.log(
+                "warning",
+                f"CLUSTER MEET with {node.ip}:{node.port} is refused: that node belongs to another cluster, which has "
+                "the same slots. To add it to this one, remove its keys and send it CLUSTER RESET first.",
+            )
+            core.remove_nodes([about])
             return False
         role = header.flags & (MASTER | SLAVE | NOFAILOVER)
         shard = header.shard_id or header.sender

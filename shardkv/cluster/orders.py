@@ -3,10 +3,7 @@
 The machine has no access to the keyspace, so they carry the key counts it needs.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from shardkv.errors import ReplyError
 
@@ -102,13 +99,12 @@ class DoubtSlots:
 
 @dataclass(frozen=True, slots=True)
 class TakeSlots:
-    """On the target: take the offer with this number. ``epoch`` is the source's current epoch. A source before 0.8.0
-    sends neither."""
+    """On the target: take the offer with this number. ``epoch`` is the source's current epoch."""
 
     slots: int
     source: NodeId
-    number: int = 0
-    epoch: int = 0
+    number: int
+    epoch: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -226,7 +222,7 @@ class SendPublishBatch:
     sharded: bool = False
 
 
-AdminCommand: TypeAlias = (
+type AdminCommand = (
     MeetNode
     | AddSlots
     | DelSlots

@@ -5,19 +5,17 @@ module that assigns its fields. Other modules read a part, and call its methods 
 since the epoch, and 0 means never.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from .releases import Release
 from .topology.nodes import Node, NodeId
 
 if TYPE_CHECKING:
     from .bus.messages import GossipEntry, Header, Pong
     from .failover.position import Position
     from .orders import SendPublishBatch
+    from .quorum.wishes import Wish
 
 
 @dataclass(slots=True)
@@ -177,19 +175,23 @@ class Announced:
     offset: int = 0
     keys: int = 0
     position: Position | None = None
+    """It is None until the peer's first header arrives."""
     is_in_shard: bool = True
     """Whether that position was one in this node's shard."""
-    shares_config: bool = True
+    my_config_epoch: int = 0
+    """The config epoch under which the peer follows this node, or 0 if it is no replica of this node."""
     takes_secret: bool = True
     """Whether the peer accepts logins with the cluster's secret. That is assumed until its first header arrives."""
     relay_key: bytes | None = None
-    release: Release = Release.UNHEARD
     summary: bytes = b""
     fence: int = 0
     """The last ``Header.fence``. A primary that has forgotten it in a restart clears it only once it is confirmed."""
     discovered: bool = False
     """Whether a Sentinel client has asked the peer for an address."""
     is_stopping: bool = False
+    wish: Wish | None = None
+    """It is None until the peer's first header arrives."""
+    has_quorum: bool = False
 
 
 @dataclass(slots=True)

@@ -1,7 +1,5 @@
 """The phases of a node, from loading to stopping. ``serving.py`` takes a cluster node through them."""
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import Final, NamedTuple, Self
 
@@ -43,6 +41,7 @@ class ReasonCode(Enum):
     STALE = "stale"
     REFUSES_SYNC = "refuses-full-sync"
     DISK_FAULT = "disk-fault"
+    BUSY_SCRIPT = "busy-script"
 
 
 class Reason(str):

@@ -6,8 +6,6 @@ after a ping, a published message, a repeated FAIL, a greater offset, or a renew
 hear of, nor when a link opens or closes, unless the view changes.
 """
 
-from __future__ import annotations
-
 from dataclasses import fields
 from operator import attrgetter
 from typing import TYPE_CHECKING
@@ -35,7 +33,7 @@ from .events import Event, LinkAccepted, LinkLost, LinkUp, Ordered, Progress, Re
 from .orders import SendPublish, SendPublishBatch
 from .phases import Phase
 from .quorum.lease import is_up_to_date
-from .timing import RENEWAL
+from .timing import HOLD_UP, RENEWAL
 from .topology.nodes import FAILING
 
 if TYPE_CHECKING:
@@ -83,7 +81,7 @@ def _replication_goes_on(core: Core, event: Progress, reported: Progress) -> boo
         return event.linked and core.as_copy.followed_term == core.position.term
     if not event.copies or len(event.copies) != len(reported.copies):
         return False
-    members, prompt = core.as_primary.leadership.recorded or (), core.settings.node_timeout * RENEWAL
+    members, prompt = core.as_primary.leadership.recorded or (), min(HOLD_UP, core.settings.node_timeout * RENEWAL)
     return event.copies == reported.copies or all(
         state.copy in members and not state.behind and state.late < prompt for state in event.copies + reported.copies
     )

@@ -1,9 +1,9 @@
 """The options of the cluster, as the machine and the routing rules read them. All times are in seconds."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum
+
+from .quorum.wishes import Wish
 
 
 class Endpoint(Enum):
@@ -62,6 +62,8 @@ class Settings:
     """How long a forgotten node may not come back by gossip."""
     quorum: bool = False
     """``durability quorum``: reply only once every in-sync copy has the data."""
+    wish: Wish = Wish.LOCAL
+    """Which durability this node's options ask for."""
     min_replicas: int = 0
     """With ``quorum``: how many other copies must have a write (``min-replicas-to-write``)."""
     writable_delay: float = 2.0

@@ -28,8 +28,6 @@ REPORT_LIFE: Final = 2
 """A failure report counts for this long, and so does FAIL for a primary, so that a failover can finish."""
 FIRST_REPLY: Final = 2
 """A new primary holds its first replies for this long. The lease of its predecessor has ended by then."""
-TAKEOVER_PATIENCE: Final = 5
-"""A restarted primary without an in-sync set waits this long for a replica with more data to be elected."""
 
 # In seconds: waiting and asking again -------------------------------------------------------------------------------
 
@@ -82,6 +80,8 @@ STILL_PAUSED: Final = 1.0
 """A paused primary accepts no writes for this long even if it restarts (``Settings.writable_delay``)."""
 GATHERING: Final = 2.0
 """Writes wait this long for the replicas that ``min-replicas-to-write`` needs, which covers a reconnection."""
+HOLD_UP: Final = 1.0
+"""A silent replica that the shard can do without holds writes up for this long, or for ``SILENCE`` if that is less."""
 FIRST_TRIAL: Final = 0.1
 """A replica must keep pace for this long before it joins the in-sync set, so that a slow one delays no write."""
 TRIAL: Final = 1.0

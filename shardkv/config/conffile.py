@@ -1,17 +1,15 @@
 """The grammar of redis.conf: one option per line, quoting, comments, ``include``. Files are read by the caller."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Final, TypeAlias
+from typing import Final
 
 from .quoting import split_words
 from .schema import ConfigFault, Line
 
-ReadFile: TypeAlias = Callable[[str], Sequence[tuple[str, str]]]
+type ReadFile = Callable[[str], Sequence[tuple[str, str]]]
 """Maps a path or glob to the paths and contents of the matching files, in order. A glob may match nothing.
 
-A file that cannot be read is an OSError. Texts are decoded as UTF-8 with ``surrogateescape``.
+A file that cannot be read is an OSError. Texts are decoded by ``texts.read_text``.
 """
 
 UNBALANCED: Final = "Unbalanced quotes in configuration line"

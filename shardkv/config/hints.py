@@ -1,6 +1,4 @@
-"""Hints about common mistakes in configuration lines."""
-
-from __future__ import annotations
+"""What the error about a configuration line shows: the line without its secrets, and a hint about its mistake."""
 
 import re
 from collections.abc import Collection, Sequence
@@ -12,6 +10,18 @@ NO_BREAK: Final = "\u00a0"
 _ASSIGNMENT: Final = re.compile(r"([A-Za-z][\w-]*)([=:])(.*)", re.DOTALL)
 #: Minimum similarity of a suggested name, from 0 to 1.
 _MIN_SIMILARITY: Final = 0.7
+#: What follows the name of an option with a secret, which may be misspelt, the first password of a user, the
+#: new name of a command, or a URL with a login.
+_SECRET: Final = re.compile(
+    r"^(\W*[\w-]*?(?:requirepa\w*|pass(?:word)?|auth|secret(?:-accepted)?)(?![\w-])|\W*user\s.*?[\s\"'(][<>#!]"
+    r"|\W*rename-command\s+\S+(?=\s+[^\s\"']|\s+[\"'][^\"'])|.*?://(?=.*@)).+",
+    re.DOTALL | re.IGNORECASE,
+)
+
+
+def without_secrets(line: str) -> str:
+    """An invalid line cannot be cut into words, so all of its rest is left out."""
+    return _SECRET.sub(r"\1 (redacted)", line)
 
 
 def hint(words: Sequence[str], names: Collection[str]) -> str:

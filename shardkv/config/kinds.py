@@ -1,15 +1,12 @@
 """Option value types: how each is parsed, shown by CONFIG GET and written by CONFIG REWRITE."""
 
-from __future__ import annotations
-
 import re
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
-from typing import ClassVar, Final, Generic, TypeVar
+from typing import ClassVar, Final
 
-from .quoting import quote, to_bytes, to_text
-
-T = TypeVar("T")
+from ..utf8 import to_bytes, to_text
+from .quoting import quote
 
 INT_MIN: Final = -(2**31)
 INT_MAX: Final = 2**31 - 1
@@ -29,7 +26,7 @@ class BadValue(Exception):
         self.reason = reason
 
 
-class Kind(ABC, Generic[T]):
+class Kind[T](ABC):
     """A value type. With ``many`` it takes several arguments, and CONFIG SET splits its value at spaces."""
 
     many: ClassVar[bool] = False
@@ -57,6 +54,10 @@ class Kind(ABC, Generic[T]):
         An empty result removes the option from the file.
         """
         return [(f"{name} {self.written(value)}", value != default)]
+
+    def overriding_lines(self, name: str, value: T) -> list[str]:
+        """The lines that give the option this value, whatever the lines before them have given it."""
+        return [f"{name} {self.written(value) or quote('')}"]
 
     def written(self, value: T) -> str:
         """The value as written in a config file."""

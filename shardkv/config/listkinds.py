@@ -1,17 +1,15 @@
 """Option types with several arguments: save rules, output limits, addresses, event classes and so on."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
-from typing import Final, TypeAlias
+from typing import Final
 
 from .kinds import BadValue, Kind, count, memory, whole_number, with_unit
 from .quoting import quote, quote_if_needed
 
-SaveRule: TypeAlias = tuple[int, int]  # seconds, changed keys
-OutputLimit: TypeAlias = tuple[int, int, int]  # hard limit, soft limit (bytes), seconds over the soft one
-Endpoint: TypeAlias = tuple[str, int]  # host, port
+type SaveRule = tuple[int, int]  # seconds, changed keys
+type OutputLimit = tuple[int, int, int]  # hard limit, soft limit (bytes), seconds over the soft one
+type Endpoint = tuple[str, int]  # host, port
 
 MAX_ADDRESSES: Final = 16
 _NO_ADDRESS: Final = re.compile(r"""[\x00-\x20"',]""")
@@ -45,6 +43,9 @@ class SaveRules(Kind[tuple[SaveRule, ...]]):
         if not value:
             return [(f'{name} ""', True)]
         return [(f"{name} {seconds} {changes}", True) for seconds, changes in value]
+
+    def overriding_lines(self, name: str, value: tuple[SaveRule, ...]) -> list[str]:
+        return [f'{name} ""', *(f"{name} {seconds} {changes}" for seconds, changes in value)]
 
 
 class OutputLimits(Kind[Mapping[str, OutputLimit]]):
@@ -136,6 +137,9 @@ class PrimaryAddress(Kind[Endpoint | None]):
 
     def lines(self, name: str, value: Endpoint | None, default: Endpoint | None) -> list[tuple[str, bool]]:
         return [] if value is None else [(f"{name} {quote_if_needed(value[0])} {value[1]}", True)]
+
+    def overriding_lines(self, name: str, value: Endpoint | None) -> list[str]:
+        return [line for line, _ in self.lines(name, value, None)] or [f"{name} no one"]
 
 
 class EventClasses(Kind[str]):

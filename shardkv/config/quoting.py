@@ -1,13 +1,13 @@
 """Splitting and quoting of configuration lines, as in redis.conf.
 
-This package uses ``str`` throughout. Invalid UTF-8 bytes are kept as surrogates (``surrogateescape``), so values from
+This package uses ``str`` throughout. Invalid UTF-8 bytes are kept as surrogates (``utf8.py``), so values from
 files and CONFIG SET round-trip unchanged.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
+
+from ..utf8 import to_bytes, to_text
 
 # One argument: an unquoted part, then an optional quoted part whose closing quote must end it. Possessive quantifiers
 # (*+) prevent backtracking to an empty match and reject a bad line in one pass.
@@ -20,16 +20,6 @@ _BARE: Final = re.compile(r"""[^\x00-\x20"']+""")
 _ESCAPE: Final = re.compile(rb"\\x([0-9a-fA-F]{2})|\\(.)", re.DOTALL)
 _LETTERS: Final = {b"n": b"\n", b"r": b"\r", b"t": b"\t", b"b": b"\b", b"a": b"\a"}
 _NAMES: Final = {10: "\\n", 13: "\\r", 9: "\\t", 8: "\\b", 7: "\\a", 34: '\\"', 92: "\\\\"}
-
-
-def to_bytes(text: str) -> bytes:
-    """Encode ``text``, restoring escaped bytes."""
-    return text.encode("utf-8", "surrogateescape")
-
-
-def to_text(data: bytes) -> str:
-    """Decode ``data`` losslessly; the inverse of ``to_bytes``."""
-    return data.decode("utf-8", "surrogateescape")
 
 
 def split_words(line: str) -> list[str] | None:

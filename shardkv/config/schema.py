@@ -1,19 +1,16 @@
 """Options and option tables: CONFIG GET, CONFIG SET and loading at start-up."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
-from typing import Any, ClassVar, Final, Generic, TypeVar, overload
+from typing import Any, ClassVar, Final, overload
 
 from ..errors import ReplyError
+from ..utf8 import to_text
 from .globs import is_pattern, matcher, refuse_long
-from .hints import hint
+from .hints import hint, without_secrets
 from .kinds import BadValue, Kind
-from .quoting import split_words, to_text
-
-T = TypeVar("T")
+from .quoting import split_words
 
 
 class Mutability(Enum):
@@ -41,7 +38,7 @@ OWN: Final = Scope.OWN
 EQUAL: Final = Scope.EQUAL
 
 
-class Option(Generic[T]):
+class Option[T]:
     """An option declaration. Reading it from a table instance returns the typed value.
 
     It is a descriptor without ``__set__``, so the value in the instance's ``__dict__`` wins: reading
@@ -66,6 +63,7 @@ class Option(Generic[T]):
         file_only: bool = False,
         awaits_data: bool = False,
         rereads: bool = False,
+        derivable: bool = False,
     ) -> None:
         """``check`` gives the reason why a value is refused, or None.
 
@@ -73,7 +71,8 @@ class Option(Generic[T]):
         ``sensitive``: never logged. ``hidden``: CONFIG GET matches only its full name. ``guarded``: likewise, but it is
         documented, and only users who may set it see its value. ``file_only``: not available through CONFIG.
         ``awaits_data``: cannot be changed while the dataset is loading. ``rereads``: it names a file, which may have
-        changed, so setting the same value counts as a change.
+        changed, so setting the same value counts as a change. ``derivable``: the node may choose another value than
+        the default unless one is given, so CONFIG REWRITE also writes a given default.
         """
         self.kind = kind
         self.default = default
@@ -90,6 +89,7 @@ class Option(Generic[T]):
         self.file_only = file_only
         self.awaits_data = awaits_data
         self.rereads = rereads
+        self.derivable = derivable
         self.attribute = ""
         self.name = ""
         self.group = ""
@@ -142,9 +142,10 @@ class Line:
 
 
 class ConfigFault(Exception):
-    """An invalid configuration line. ``reason`` is Redis's text where Redis has one."""
+    """An invalid configuration line, without its secrets. ``reason`` is Redis's text where Redis has one."""
 
     def __init__(self, source: str, line_number: int, text: str, reason: str) -> None:
+        text = without_secrets(text)
         super().__init__(f"{source}, line {line_number}: {text!r}: {reason}")
         self.source = source
         self.line_number = line_number
@@ -188,7 +189,8 @@ class Table:
 
     def __init__(self) -> None:
         self.__dict__.update(self._defaults)
-        self._given: set[str] = set()
+        self._given: frozenset[str] = frozenset()  #: by a line or by CONFIG SET
+        self._derived: frozenset[str] = frozenset()
 
     # ---- reading
 
@@ -225,19 +227,44 @@ class Table:
         """Whether the option has its default value."""
         return bool(self.__dict__[option.attribute] == option.default)
 
+    def is_given(self, option: Option[Any]) -> bool:
+        """Whether the user has chosen the option's value, which may equal its default."""
+        return option.name in self._given
+
+    def is_derived(self, option: Option[Any]) -> bool:
+        """Whether the node has chosen the option's value."""
+        return option.name in self._derived
+
     def idle(self) -> list[Option[Any]]:
         """The options that have no effect and are set to a non-default value, or are set and keep no value."""
         return [
             option
             for option in self.options.values()
-            if option.effect and (not self.is_default(option) or (option.file_only and option.name in self._given))
+            if option.effect and (not self.is_default(option) or (option.file_only and self.is_given(option)))
         ]
 
     # ---- changing
 
-    def assign(self, option: Option[T], value: T) -> None:
+    def assign[T](self, option: Option[T], value: T) -> None:
         """Set an option internally (REPLICAOF, the working directory), without validation."""
         self.__dict__[option.attribute] = value
+
+    def give[T](self, option: Option[T], value: T) -> None:
+        """Set an option to a valid value that the user has chosen with another command than CONFIG SET."""
+        self.assign(option, value)
+        self._given |= {option.name}
+
+    def derive[T](self, option: Option[T], value: T) -> None:
+        """Put a value into force that the node chooses anew at each start, so that CONFIG REWRITE does not write it."""
+        self.assign(option, value)
+        self._derived |= {option.name}
+
+    def derive_unless_given[T](self, option: Option[T], value: T) -> frozenset[str]:
+        """Returns the option's name if its value changes."""
+        if self.is_given(option) or self.__dict__[option.attribute] == value:
+            return frozenset()
+        self.derive(option, value)
+        return frozenset({option.name})
 
     def become(self, table: type[Table]) -> None:
         """Switch to a table with more or fewer options. Those that both have keep their values."""
@@ -251,7 +278,8 @@ class Table:
 
     def snapshot(self) -> dict[str, Any]:
         """Copy all values, so that ``restore`` can undo a change that fails to apply (a port in use)."""
-        return {option.attribute: self.__dict__[option.attribute] for option in self.options.values()}
+        names = (*(option.attribute for option in self.options.values()), "_given", "_derived")
+        return {name: self.__dict__[name] for name in names}
 
     def restore(self, snapshot: Mapping[str, Any]) -> None:
         """Restore the values saved by ``snapshot``."""
@@ -304,9 +332,11 @@ class Table:
         answer = self.__dict__.get("enable_protected_configs", "no")
         return answer == "yes" or (answer == "local" and local)
 
-    def _assign_all(self, option: Option[T], words: Sequence[str], again: bool) -> None:
+    def _assign_all[T](self, option: Option[T], words: Sequence[str], again: bool) -> None:
         value = option.parse(words)
         self.__dict__[option.attribute] = option.kind.merge(self.__dict__[option.attribute], value, again)
+        self._given |= {option.name}
+        self._derived -= {option.name}
 
     # ---- start-up
 
@@ -331,8 +361,7 @@ class Table:
             if inner is None:
                 raise BadValue("Unbalanced quotes in configuration line")
             words = inner or [""]
-        self._assign_all(option, words, again=option.name in self._given)
-        self._given.add(option.name)
+        self._assign_all(option, words, again=self.is_given(option))
 
 
 def set_failed(name: str, reason: str) -> ReplyError:

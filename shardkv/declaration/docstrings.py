@@ -1,7 +1,5 @@
 """Docstrings of commands, which COMMAND DOCS and HELP need even where Python drops them (``PYTHONOPTIMIZE=2``)."""
 
-from __future__ import annotations
-
 import ast
 import linecache
 import sys
@@ -21,7 +19,7 @@ def docstring_of(function: Callable[..., object]) -> str:
 @lru_cache(maxsize=1)
 def _docstrings_in(path: str) -> dict[int, str]:
     """The docstrings of a file's functions, by the line of their first decorator or of ``def``."""
-    # On Python 3.14 ast.parse drops the docstrings too.
+    # ast.parse would drop the docstrings too.
     tree = compile("".join(linecache.getlines(path)), path, "exec", ast.PyCF_ONLY_AST, optimize=0)
     linecache.clearcache()
     return {

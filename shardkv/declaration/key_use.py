@@ -3,15 +3,13 @@
 A key spec with ``VARIABLE_FLAGS`` lists every possible use. This module narrows that down for a given request.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Final, TypeAlias
+from typing import Final
 
 from .flags import CHANGE, READ, KeyUse
 from .spec import Command
 
-Narrow: TypeAlias = Callable[[list[bytes]], KeyUse]
+type Narrow = Callable[[list[bytes]], KeyUse]
 
 
 def _of_set(words: list[bytes]) -> KeyUse:

@@ -11,19 +11,18 @@ The function is generated as source, as ``dataclasses`` does it, so that a reque
 There are two phases, as in most of Redis's parsers: first the words are matched (``ERR syntax error``), then converted.
 """
 
-from __future__ import annotations
-
+from annotationlib import Format
 from collections.abc import Callable, Sequence
 from functools import cache
 from inspect import Parameter, signature
 from itertools import groupby
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from ..errors import SyntaxFault
 from ..resp.numbers import parse_float, parse_int
 from .grammar import Arg, Kind
 
-Body: TypeAlias = Callable[..., Any]
+type Body = Callable[..., Any]
 
 _CONVERT: Final[dict[Kind, Body]] = {Kind.INTEGER: parse_int, Kind.UNIX_TIME: parse_int, Kind.DOUBLE: parse_float}
 
@@ -43,7 +42,7 @@ def check_options(name: str, body: Body, grammar: Sequence[Arg]) -> None:
     """Raise TypeError if a command's function cannot take the options that it declares."""
     if not (options := list(filter(_is_option, grammar))):
         return
-    parameters = signature(body).parameters
+    parameters = signature(body, annotation_format=Format.STRING).parameters  # Their values could need late modules.
     for option in options:
         keyword = _keyword(option)
         if keyword not in parameters:

@@ -1,25 +1,12 @@
 """Redacts secrets in requests before they reach logs or MONITOR."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 
+from ..config import Config
+from ..utf8 import to_text
+
 HIDDEN: Final = b"(redacted)"
-#: Options whose value is a secret.
-SECRET_OPTIONS: Final = frozenset(
-    {
-        b"requirepass",
-        b"masterauth",
-        b"primaryauth",
-        b"masteruser",
-        b"primaryuser",
-        b"tls-key-file-pass",
-        b"tls-client-key-file-pass",
-        b"cluster-auth-secret",
-        b"cluster-auth-secret-accepted",
-    }
-)
 
 
 def redacted(name: str, words: Sequence[bytes]) -> Sequence[bytes]:
@@ -44,7 +31,9 @@ def _hello(words: Sequence[bytes]) -> Iterable[int]:
 
 
 def _config_set(words: Sequence[bytes]) -> Iterable[int]:
-    return [place + 1 for place in range(2, len(words), 2) if words[place].lower() in SECRET_OPTIONS]
+    """An unknown name may be a misspelt one, or that of a module's secret."""
+    options = ((place, Config.names.get(to_text(words[place].lower()))) for place in range(2, len(words), 2))
+    return [place + 1 for place, option in options if option is None or option.sensitive]
 
 
 def _migrate(words: Sequence[bytes]) -> Iterable[int]:

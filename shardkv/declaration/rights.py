@@ -1,21 +1,19 @@
 """The keys and channels of a request, with the ACL permissions that each needs."""
 
-from __future__ import annotations
-
 from functools import cache, reduce
 from operator import or_
-from typing import Final, TypeAlias
+from typing import Final
 
 from ..acl.selector import READ, WRITE, Reason, Use
 from ..acl.user import User
-from ..config.quoting import to_text
+from ..utf8 import to_text
 from ..values.globs import Matcher, glob, is_glob
 from .flags import KeySpec, KeyUse
 from .key_use import depends_on_options, keys_with_use
 from .spec import Command
 
 #: A prefix, or a function that matches any other pattern.
-Pattern: TypeAlias = bytes | Matcher
+type Pattern = bytes | Matcher
 
 _NEEDS: Final = (
     (KeyUse.ACCESS, READ),

@@ -4,12 +4,10 @@
 ``CommandTable`` adds those of its modules. A container (``CLIENT``) is declared by ``container``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from ..errors import ReplyError
 from ..extensions import SharedField
@@ -19,8 +17,6 @@ from .flags import SHOWN_FLAGS, AtIndex, Doc, Flags, KeyNum, KeySpec, KeyUse, Ra
 from .grammar import Arg, arity_of, key_specs_of, syntax_of
 from .parsing import Body, check_options, make_caller
 from .reach import UNROUTED, Reach, default_reach
-
-F = TypeVar("F", bound=Body)
 
 #: Groups as COMMAND DOCS names them, with the ACL category that each implies.
 GROUP_CATEGORY: Final[Mapping[str, str | None]] = {
@@ -181,6 +177,11 @@ class Command:
         return self.name.replace("|", " ")
 
     @property
+    def uses_data(self) -> bool:
+        """Whether it names keys, or reads the keyspace without naming one."""
+        return bool(self.keys) or Flags.READONLY in self.flags
+
+    @property
     def asks_shards(self) -> bool:
         """Whether this is a module's command that may send a request to all shards (``AskShards``)."""
         return self.reach is Reach.MODULE and not self.internal
@@ -239,7 +240,7 @@ TABLE: Final[dict[str, Command]] = {}
 _NEVER: Final = 1 << 62
 
 
-def command(name: str, *grammar: Arg, **details: Any) -> Callable[[F], F]:
+def command[F: Body](name: str, *grammar: Arg, **details: Any) -> Callable[[F], F]:
     """Declare a core command; ``details`` are the keywords of ``make_command``.
 
     ``name`` is as a user types it (``"CLIENT LIST"`` is a subcommand of an earlier ``container``). The decorated

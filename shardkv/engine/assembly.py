@@ -3,8 +3,6 @@
 The few notifications in the other direction are callbacks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
@@ -85,7 +83,7 @@ def assemble(
     sessions = Sessions(world, call)
     access = Access(config, call, time, sessions, users_of(config))
     databases = Databases(time, sharding, _database_count(config), sparse=sparse)
-    propagation = Propagation(history, databases)
+    propagation = Propagation(history, databases, names.look_up)
     interests = Interests(readiness, databases)
     messages = Messages(config, world, call, sessions, interests)
 

@@ -5,8 +5,6 @@ object.
 ``store.now`` is set.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
@@ -80,11 +78,11 @@ class NoWorld:
 
     def rewrite_aof(self) -> None:
         """As ``save``."""
-        self.rewrite_log()
+        self.save()
 
     def reload_aof(self) -> None:
         """As ``save``."""
-        self.reload_log()
+        self.save()
 
     def emptied(self) -> bool:
         """There is no snapshot to update."""
@@ -133,11 +131,11 @@ class NoWorld:
 
     def migrate(self, batch: MigrateBatch, done: Callable[[Outcome], None]) -> None:
         """Fail: there is no network."""
-        self.ship(batch, done)
+        done(self.migrate_now(batch))
 
     def migrate_now(self, batch: MigrateBatch) -> Outcome:
         """Fail: there is no network."""
-        return self.ship_now(batch)
+        return Outcome(fault="connecting to the client")
 
     def facts(self) -> Facts:
         """Zeros: the embedding process is not measured."""
@@ -149,24 +147,6 @@ class NoWorld:
             cpu_user=0.0, cpu_sys=0.0, cpu_user_children=0.0, cpu_sys_children=0.0, cpu_user_main=0.0, cpu_sys_main=0.0,
             forks=0, fork_seconds=0.0, migrate_connections=0, child=None,
         )  # fmt: skip
-
-    # ---- earlier names, which subclasses may override
-
-    def rewrite_log(self) -> None:
-        """See ``rewrite_aof``."""
-        self.save()
-
-    def reload_log(self) -> None:
-        """See ``reload_aof``."""
-        self.save()
-
-    def ship(self, shipment: MigrateBatch, landed: Callable[[Outcome], None]) -> None:
-        """See ``migrate``."""
-        landed(self.migrate_now(shipment))
-
-    def ship_now(self, shipment: MigrateBatch) -> Outcome:
-        """See ``migrate_now``."""
-        return Outcome(fault="connecting to the client")
 
 
 class Embedded:

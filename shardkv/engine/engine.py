@@ -4,8 +4,6 @@
 session on a node that skips checks go straight to ``state/dispatch.py``, because no gate could refuse them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import TYPE_CHECKING
@@ -108,7 +106,7 @@ class Engine:
                 session.wait_began = began  # The request was postponed again, so its wait goes on.
 
     def _run_for(self, session: Session, requests: list[list[bytes]]) -> None:
-        if self.replication.quorum_acks.holds:
+        if self.replication.quorum_acks.holds or self.replication.propagation.synced.holds:
             keys, before = self._revealed_keys(session, requests), len(session.out)
             self._run_each(session, requests)
             mark_replies(session.out, before, keys)
@@ -117,7 +115,7 @@ class Engine:
 
     def perform(self, session: Session, words: list[bytes]) -> None:
         """Run one request through the gates, and add its reply to the session's output."""
-        if self.replication.quorum_acks.holds:
+        if self.replication.quorum_acks.holds or self.replication.propagation.synced.holds:
             keys, before = self._revealed_keys(session, [words]), len(session.out)
             self._perform(session, words)
             mark_replies(session.out, before, keys)

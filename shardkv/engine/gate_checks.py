@@ -1,10 +1,8 @@
 """The gates, one function each. ``gates.py`` has their order and explains what they return."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
-from ..cluster.clients.routing import CLUSTER_DOWN, IN_DOUBT
+from ..cluster.clients.routing import CLUSTER_DOWN, CLUSTER_DOWN_BECAUSE, IN_DOUBT
 from ..cluster.proxy.remote_requests import LOCKED
 from ..commands.server.protection import refusal_of
 from ..declaration.flags import Flags
@@ -16,7 +14,7 @@ from ..state.client_pause import POSTPONED
 from ..state.clients.reserve import INTRODUCTIONS, TOO_MANY_CLIENTS, is_privileged
 from ..state.context import Context
 from ..state.mode import Mode
-from ..state.readiness import NO_LEASE, NO_REPLICAS, READ_ONLY
+from ..state.readiness import NO_DATA, NO_LEASE, NO_REPLICAS, READ_ONLY
 from ..state.replication.key_scopes import keys_in, revealed_by
 from ..state.replication.redirection import belongs_to_primary, redirection
 from ..state.session import Session
@@ -67,7 +65,7 @@ def routed(ctx: Context, session: Session, command: Command, words: list[bytes])
         return None
     answer = ctx.commands.route(session, command, words)
     if ctx.replication.quorum_acks.order.refusal and isinstance(answer, ReplyError) and answer.text == CLUSTER_DOWN:
-        return ReplyError(f"{CLUSTER_DOWN}: {standing(ctx).reason}")
+        return ReplyError(CLUSTER_DOWN_BECAUSE.format(standing(ctx).reason))
     return answer
 
 
@@ -92,22 +90,31 @@ def within_maxmemory(ctx: Context, session: Session, command: Command, words: li
 
 
 def durable(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """MISCONF for writes while persistence fails, and for PING so that monitoring notices."""
-    if ctx.readiness.disk_fault is None or session.is_primary:
+    """MISCONF for writes while persistence fails, and for PING so that monitoring notices. A node that only serves
+    reads from a read-only folder has had no failure, and answers PING. Under ``appendfsync always``, MISCONF also for
+    reads that could reveal a write which the disk lacks."""
+    readiness = ctx.readiness
+    if readiness.disk_fault is None or session.is_primary:
         return None
-    if command.name != "ping" and not ctx.scripts.store.writes(session, command, words):
-        return None
-    return ReplyError(ctx.readiness.disk_fault)
+    has_failed = not readiness.snapshots.ok or readiness.aof.refusal is not None
+    if (command.name == "ping" and has_failed) or ctx.scripts.store.writes(session, command, words):
+        return ReplyError(readiness.disk_fault)
+    synced = ctx.replication.propagation.synced
+    is_guarded = synced.is_failing and not synced.ignores_failure()
+    if is_guarded and synced.could_reveal(keys_in([words], ctx.commands.look_up, revealed_by)):
+        return ReplyError(readiness.disk_fault)
+    return None
 
 
 def enough_replicas(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """NOREPLICAS for writes while ``min-replicas-to-write`` is not met. With quorum durability, a primary first
-    postpones them while its replicas connect."""
+    postpones them while its replicas connect, and answers CLUSTERDOWN if it lacks a majority too."""
     if not ctx.readiness.lacks_replicas or session.is_primary or not ctx.scripts.store.writes(session, command, words):
         return None
     if ctx.replication.quorum_acks.order.gathering and not_paused(ctx, session, command, words):
         return POSTPONED
-    return ReplyError(NO_REPLICAS)
+    refusal = ctx.replication.downstream.quorum_refusal()
+    return refusal if refusal is not None and refusal.code == "CLUSTERDOWN" else ReplyError(NO_REPLICAS)
 
 
 def has_lease(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
@@ -123,12 +130,27 @@ def has_lease(ctx: Context, session: Session, command: Command, words: list[byte
 
 
 def has_quorum(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """NOREPLICAS while ``durability quorum`` cannot rule out lost writes and stale reads."""
+    """CLUSTERDOWN or NOREPLICAS while ``durability quorum`` cannot rule out lost writes and stale reads."""
     refusal = None if session.is_primary else ctx.replication.downstream.quorum_refusal()
     if refusal is None:
         return None
-    keys = keys_in([words], ctx.commands.look_up, revealed_by)
-    return None if ctx.replication.quorum_acks.allows_read(keys, ctx.time.stopwatch()) else refusal
+    # EXEC reveals only what its commands do, unless it tells whether watched keys have changed.
+    requests = session.queue or () if command.name == "exec" and not session.watching else [(command, words)]
+    return None if all(_is_spared(ctx, session, *request) for request in requests) else refusal
+
+
+def _is_spared(ctx: Context, session: Session, command: Command, words: list[bytes]) -> bool:
+    """Whether a request may run although the quorum is not met. A read may be stale if the operator allows that, or if
+    it can show only the names and the number of keys. Scripts and the reads of modules can show values without naming a
+    key."""
+    if not (command.is_write or command.runs_script or command.flags & Flags.READONLY or command.name == "exec"):
+        return True
+    acks, keys = ctx.replication.quorum_acks, keys_in([words], ctx.commands.look_up, revealed_by)
+    if acks.allows_read(keys, ctx.time.stopwatch()):
+        return True
+    shows_values = command.keys or command.runs_script or command.module or command.name == "exec"
+    may_be_stale = ctx.config.cluster_allow_reads_when_down or not shows_values
+    return may_be_stale and not ctx.scripts.store.may_write(session, command, words) and acks.allows_stale_read(keys)
 
 
 def writable_here(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
@@ -141,11 +163,14 @@ def writable_here(ctx: Context, session: Session, command: Command, words: list[
 
 
 def fresh_enough(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """MASTERDOWN on a replica without a link to its primary, if ``replica-serve-stale-data`` is off. Likewise at the
-    replica port, which cannot redirect, without a copy or beyond ``cluster-replica-max-lag``."""
+    """MASTERDOWN on a replica without a link to its primary, if ``replica-serve-stale-data`` is off. Likewise on a
+    standalone replica without a copy, and at the replica port, which cannot redirect, without a copy or beyond
+    ``cluster-replica-max-lag``."""
     lacks_copy = session.mode is Mode.REPLICA and ctx.sharding.replica_reads.lacks_copy
-    if lacks_copy and (command.keys or command.flags & Flags.READONLY):
+    if lacks_copy and command.uses_data:
         return ReplyError("MASTERDOWN This replica has no copy of its shard until its full sync has ended.")
+    if ctx.replication.lacks_data_for(command) and not session.is_primary:
+        return ReplyError(NO_DATA)
     if session.mode is Mode.REPLICA and ctx.sharding.replica_reads.late and not command.flags & Flags.STALE:
         return ReplyError("MASTERDOWN This replica lags by more than cluster-replica-max-lag.")
     if not ctx.readiness.is_replica or ctx.config.replica_serve_stale_data or not ctx.replication.stale:

@@ -5,11 +5,9 @@ session on a node that skips checks is only routed. So a new gate's condition mu
 part of ``Session.refresh``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from ..declaration.flags import Flags
 from ..declaration.spec import Command
@@ -19,7 +17,7 @@ from ..state.session import Session
 from ..state.sharding.routing import NAMES_A_SLOT
 from . import gate_checks as checks
 
-Gate: TypeAlias = Callable[[Context, Session, Command, list[bytes]], Any]
+type Gate = Callable[[Context, Session, Command, list[bytes]], Any]
 
 #: Errors that are not wrapped in EXECABORT, because clients act on them.
 REDIRECTIONS: Final = frozenset({"MOVED", "ASK", "CROSSSLOT", "CLUSTERDOWN", "TRYAGAIN", "REDIRECT"})
@@ -34,7 +32,7 @@ GATES: Final[tuple[Gate, ...]] = (
     checks.within_maxmemory,  # OOM
     checks.durable,  # MISCONF
     checks.enough_replicas,  # NOREPLICAS by min-replicas-to-write
-    checks.has_quorum,  # NOREPLICAS by durability quorum
+    checks.has_quorum,  # CLUSTERDOWN or NOREPLICAS by durability quorum
     checks.writable_here,  # READONLY
     checks.in_subscriber_mode,  # commands that a RESP2 subscriber may not send
     checks.fresh_enough,  # MASTERDOWN
@@ -83,7 +81,7 @@ def gates_of(command: Command) -> tuple[Gate, ...]:
     if not (command.is_write or command.flags & Flags.READONLY or command.name == "exec"):
         without.add(checks.redirected)
     may_write = command.is_write or command.runs_script or command.name == "exec"
-    if not may_write and command.name != "ping":
+    if not (may_write or command.flags & Flags.READONLY or command.name == "ping"):
         without.add(checks.durable)
     if not may_write:
         without |= {checks.enough_replicas, checks.writable_here, checks.not_migrating}

@@ -3,8 +3,6 @@
 A string is ``bytes``, ``int`` or ``bytearray``. Any other value is an object of ``shardkv.values`` or of a module.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from ..extensions import SharedField
@@ -222,7 +220,7 @@ class Database(SlotTables):
     # ---- LRU and LFU
 
     def idle_seconds(self, key: bytes, now: int) -> int:
-        """A key's idle time at ``now`` (Unix seconds). Without an LRU policy the keys of a slot share one."""
+        """A key's idle time at ``now`` (Unix seconds). A key without a stamp has that of its slot."""
         slot, usage = key_slot(key), self.usage
         idle = usage.idle_seconds(slot, key) if isinstance(usage, Recency) else None
         return max(0, now - self.access[slot]) if idle is None else idle
@@ -285,7 +283,6 @@ class Database(SlotTables):
         self.blessed = other.blessed
         if type(self.usage) is type(other.usage):
             self.usage = other.usage
-            self.expect_unstamped()
         else:
             self.track_usage(self.usage)
 

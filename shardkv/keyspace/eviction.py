@@ -7,8 +7,6 @@ again before use, so that a key accessed meanwhile is not evicted.
 allkeys policies with access data scan the keys in turn (``lru_walk``); the others sample at random (``sampling``).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
@@ -38,6 +36,11 @@ class Policy:
         scope, _, order = name.partition("-")
         return cls("lru" if order == "lrm" else order, scope == "volatile", writes_only=order == "lrm")
 
+    @property
+    def ranks_by_use(self) -> bool:
+        """Whether idle times or LFU counters decide. Only then do they go with a key into a snapshot or to a peer."""
+        return self.order in ("lru", "lfu")
+
 
 class Eviction(Protocol):
     """Chooses keys by one policy."""
@@ -51,6 +54,6 @@ class Eviction(Protocol):
 
 def eviction(policy: Policy, rng: Random) -> Eviction:
     """The key chooser for this policy."""
-    if policy.order in ("lru", "lfu") and not policy.volatile:
+    if policy.ranks_by_use and not policy.volatile:
         return Walk(rng)
     return Drawing(policy.order, rng, volatile=policy.volatile)

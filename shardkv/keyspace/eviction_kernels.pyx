@@ -4,14 +4,15 @@ cimport cython
 from cpython cimport array
 from cpython.list cimport PyList_CheckExact, PyList_GET_ITEM
 from cpython.object cimport PyObject
-from libc.stdint cimport int64_t, uint32_t, uint64_t
+from libc.stdint cimport INT64_MAX, int64_t, uint8_t, uint32_t, uint64_t
 from libc.string cimport memchr
 
-from ..values.pack_format cimport AS_TIMED_HASH
+from ..values.pack_format cimport AS_TIMED_HASH, soonest_time
+from ..values.timed import TimedCollection
 from .hash_slots cimport slot_of
 from .table.compact cimport (
     AS_OBJECT, Bucket, Entry, Key, KeyTable, delete_entry, entry_of, expiry_of, find_entry, key_of, key_size_of,
-    prefetch_bucket, scan_bucket, value_size_of, weight_of,
+    object_of, prefetch_bucket, scan_bucket, value_of, value_size_of, weight_of,
 )
 from .table.compact_pure import LARGE_SLOT
 
@@ -229,6 +230,7 @@ def find_due(tables, bytearray volatile, Py_ssize_t slot, Py_ssize_t end, int64_
     cdef char *found
     cdef Py_ssize_t walked = 0, visited = 0
     cdef KeyTable table, alive = None
+    cdef int64_t earliest = INT64_MAX
     while slot < end and len(keys) < enough and visited < SLOTS_PER_CHECK:
         found = <char *>memchr(flags + slot, 1, end - slot)
         if found == NULL:
@@ -245,6 +247,24 @@ def find_due(tables, bytearray volatile, Py_ssize_t slot, Py_ssize_t end, int64_
             keys += due
         if table.expiring:
             alive = table
+            earliest = min(earliest, table.only.soonest if table.bucket_count == 1 else table.earliest_expiry())
         visited += 1
         slot += 1
-    return slot, keys, walked, len(due) >= enough, alive
+    return slot, keys, walked, len(due) >= enough, alive, earliest
+
+
+def count_timed(tables, keys):
+    """See ``expiry``."""
+    cdef Py_ssize_t count = 0
+    cdef Entry *entry
+    cdef bytes key
+    for key in keys:
+        entry = find_entry(<KeyTable?>tables[slot_of(key, len(key))], Key(key, len(key)))
+        if entry == NULL:
+            continue
+        if entry.kind >= AS_TIMED_HASH:
+            count += soonest_time(entry.kind, <uint8_t *>value_of(entry)) != 0
+        elif entry.kind == AS_OBJECT:
+            value = <object>object_of(entry)
+            count += isinstance(value, TimedCollection) and value.next_expiry is not None
+    return count

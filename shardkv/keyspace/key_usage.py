@@ -1,10 +1,8 @@
-"""The stamps of keys under the LRU, LRM and LFU policies: when, or how often, each key was used.
+"""The stamps of keys: when each key was used or, under the LFU policies, how often.
 
 A stamp is a positive number that the key's table stores. Eviction ranks keys by the *worth* that follows from it.
 A stamp means the same in every database, because eviction ranks the keys of all databases together.
 """
-
-from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, Protocol
@@ -64,7 +62,7 @@ class Usage:
 
     def used(self, slot: int, key: bytes) -> None:
         """Record a use of a key."""
-        self._table(slot).set_stamp(key, self.fresh())
+        raise NotImplementedError
 
     def worths(self, stamps: Sequence[int]) -> Sequence[int]:
         """The worth for each stamp. The lowest is evicted first."""
@@ -94,7 +92,7 @@ class Usage:
 
 
 class Recency(Usage):
-    """LRU: a stamp is the time of the last use."""
+    """A stamp is the time of the last use."""
 
     __slots__ = ()
 
@@ -102,10 +100,17 @@ class Recency(Usage):
         """See ``Usage``."""
         return ORIGIN + (time >> SHIFT)
 
+    def used(self, slot: int, key: bytes) -> None:
+        """See ``Usage``. Nearly every command calls it, so it does without ``fresh``."""
+        table = self._table(slot) if self.stale else self.tables[slot]
+        table.set_stamp(key, ORIGIN + (self.clock.now >> SHIFT))
+
+    new = used
+
     def idle_seconds(self, slot: int, key: bytes) -> int | None:
         """The idle time of a key, or None if it has no stamp."""
         at = self.kept(slot, key)
-        return None if at is None else (self.fresh() - at << SHIFT) // 1000
+        return None if at is None else (self.clock.now - (at - ORIGIN << SHIFT)) // 1000
 
     def set_idle(self, slot: int, key: bytes, seconds: int) -> None:
         """Set the idle time of a key."""

@@ -6,13 +6,11 @@ Samples come from a list of the slots that have evictable keys. That list is ren
 is proportional to its length, so that it adds a constant cost to each.
 """
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from ..extensions import is_compiled
 from .database import Database
@@ -30,7 +28,7 @@ PORTION: Final = 16
 _PASSED_MAX: Final = 8192
 
 #: Keys of a database.
-Batch: TypeAlias = tuple[Database, list[bytes]]
+type Batch = tuple[Database, list[bytes]]
 
 
 @dataclass(slots=True)

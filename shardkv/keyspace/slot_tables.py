@@ -1,7 +1,5 @@
 """The 16384 key tables of a database, which of them hold keys, and walks over them (SCAN, RANDOMKEY)."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Callable, Iterable, Iterator
 from itertools import filterfalse, islice, repeat
@@ -62,7 +60,7 @@ class SlotTables:
         self.place: SharedField[array[int]] = _NO_PLACES  #: by slot: its index in ``live``
         self._occupied: SharedField[bytearray] = NO_SLOTS
         self._volatile: SharedField[bytearray] = NO_SLOTS
-        #: under the LRU, LRM and LFU policies; otherwise there is only ``access``
+        #: None outside of an engine, as in a tool that reads a snapshot
         self.usage: SharedField[Usage | None] = None
 
     def _new_tables(self) -> list[KeyTable]:
@@ -151,11 +149,6 @@ class SlotTables:
         self.usage = usage
         if usage is not None:
             usage.tables, usage.stale, usage.unstamped = self.values, set(self.live), self.live.copy()
-
-    def expect_unstamped(self) -> None:
-        """Keys were loaded, perhaps without stamps."""
-        if self.usage is not None:
-            self.usage.unstamped = self.live.copy()
 
     def stamp_keys(self, spent: Callable[[], bool]) -> bool:
         """Give the keys that have no stamp the access time of their slot, until ``spent()``. True if there are more."""

@@ -1,12 +1,10 @@
 """``Module``: the declaration of a module's commands, types, services and options."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from inspect import iscoroutinefunction, unwrap
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from ..config.schema import Table
 from ..declaration.flags import Flags, KeySpec, KeyUse
@@ -15,13 +13,9 @@ from ..declaration.spec import Command, make_command
 from ..state.context import Context
 from ..state.modules.service import Service
 from ..state.modules.steps import AskShards, Steps
-from ..state.upgrades import RELEASED_MODULE
 from .isolation import Run, isolated, supervised
 from .signature import grammar_of
 from .value import Value
-
-F = TypeVar("F", bound=Callable[..., Any])
-C = TypeVar("C", Value, Service)
 
 #: The version of the interface in ``shardkv.module``.
 API: Final = 1
@@ -80,12 +74,12 @@ class Module:
         """Those services of the module that are stored in snapshots."""
         return self._subclasses(Service)
 
-    def _subclasses(self, base: type[C]) -> list[type[C]]:
+    def _subclasses[C: (Value, Service)](self, base: type[C]) -> list[type[C]]:
         seen = (*self._classes, *(found for names in self._files.values() for found in names.values()))
         classes = (found for found in seen if isinstance(found, type) and issubclass(found, base))
         return [found for found in dict.fromkeys(classes) if vars(found).get("type_name")]
 
-    def command(
+    def command[F: Callable[..., Any]](
         self,
         name: str,
         *,
@@ -150,8 +144,7 @@ class Module:
                 other.name for other in self.commands.values() if other.body is command.body and not other.internal
             ]
             command.stands_for = lambda words: twins or [command.name.removeprefix("_")]
-        feature = command.word.upper() if command.is_write and self.name != RELEASED_MODULE else ""
-        command.module, command.internal, command.run = self.name, internal, guard(command.run, feature)
+        command.module, command.internal, command.run = self.name, internal, guard(command.run)
         # Stack dumps of the watchdog and of profilers then name the command.
         command.run.__code__ = command.run.__code__.replace(co_name=f"<command {command.name}>")
         self.commands[command.name] = command

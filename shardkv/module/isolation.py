@@ -4,10 +4,8 @@ A command that raises may have changed values halfway, and running it again on a
 point. So the request is not propagated: each key that it could have changed is sent as it is now.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Set
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from ..config.redaction import redact
 from ..declaration.flags import KeyUse
@@ -18,24 +16,19 @@ from ..resp.numbers import INT64_MAX, INT64_MIN
 from ..resp.replies import NO_REPLY, BigNumber, SetReply, Simple
 from ..state.context import Context
 from ..state.faults import FAULTS, log_fault
-from ..state.upgrades import require_current_replicas
+from ..utf8 import to_bytes
 from .value import Value
 
-Run: TypeAlias = Callable[[Context, list[bytes]], Any]
+type Run = Callable[[Context, list[bytes]], Any]
 
 _READY: Final = frozenset({bytes, bool, float, type(None), Simple})
 
 
-def isolated(run: Run, feature: str = "") -> Run:
+def isolated(run: Run) -> Run:
     """``run`` with Python errors turned into error replies. That suffices for built-in types, which are covered by
-    property tests.
-
-    With ``feature`` the command is refused while a replica is too old for it.
-    """
+    property tests."""
 
     def call(ctx: Context, words: list[bytes]) -> Any:
-        if feature and ctx.replication.primary.replicas:
-            require_current_replicas(ctx, feature)
         try:
             return _counting_errors(ctx, run(ctx, words))
         except ReplyError:
@@ -46,12 +39,10 @@ def isolated(run: Run, feature: str = "") -> Run:
     return call
 
 
-def supervised(run: Run, feature: str = "") -> Run:
+def supervised(run: Run) -> Run:
     """The same for third-party code, whose reply, stored values and propagation are checked as well."""
 
     def call(ctx: Context, words: list[bytes]) -> Any:
-        if feature and ctx.replication.primary.replicas:
-            require_current_replicas(ctx, feature)
         opened: dict[bytes, bool] = {}
         outer, ctx.opened = ctx.opened, opened
         was_blocked = ctx.session.blocked is not None
@@ -128,7 +119,7 @@ def _settle(ctx: Context, opened: dict[bytes, bool], *, failed: bool) -> None:
         if untouched:
             ctx.touch(key, None)
     # Once a nested call has been propagated the request itself is not, although it changed keys directly.
-    if ctx.dirty and (failed or ctx.effects == []):
+    if ctx.dirty and (failed or ctx.propagates_nothing):
         _propagate_values(ctx, opened)
 
 
@@ -169,7 +160,7 @@ def _checked_reply(reply: Any) -> Any:
     if isinstance(reply, int):
         return int(reply) if INT64_MIN <= reply <= INT64_MAX else BigNumber(b"%d" % reply)
     if isinstance(reply, str):
-        return reply.encode("utf-8", "surrogateescape")
+        return to_bytes(reply)
     if isinstance(reply, list | tuple | Iterator):
         return list(map(_checked_reply, reply))
     if isinstance(reply, Mapping):

@@ -1,12 +1,10 @@
 """From the signature of a module's function to the grammar of its command."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from inspect import Parameter, signature
-from types import NoneType, UnionType
-from typing import Annotated, Any, Final, Literal, TypeAlias, Union, get_args, get_origin
+from types import NoneType
+from typing import Annotated, Any, Final, Literal, TypeAliasType, Union, get_args, get_origin
 
 from ..declaration.flags import CHANGE, READ, KeyUse
 from ..declaration.grammar import Arg, Kind, flag, key, one_of
@@ -14,11 +12,11 @@ from ..errors import OutOfRange, ReplyError, SyntaxFault
 from ..resp.numbers import parse_float, parse_int
 
 #: A key that the command only reads.
-Reads: TypeAlias = Annotated[bytes, READ]
+type Reads = Annotated[bytes, READ]
 #: A key that the command may create, change or delete.
-Changes: TypeAlias = Annotated[bytes, CHANGE]
+type Changes = Annotated[bytes, CHANGE]
 
-_Convert: TypeAlias = Callable[[bytes], Any]
+type _Convert = Callable[[bytes], Any]
 
 
 class Between:
@@ -61,10 +59,12 @@ def grammar_of(body: Callable[..., Any]) -> tuple[Arg, ...]:
 
 def _unwrap(hint: Any) -> tuple[Any, tuple[Any, ...]]:
     """A type without ``| None`` and ``Annotated``, and its annotations."""
+    if isinstance(hint, TypeAliasType):
+        return _unwrap(hint.__value__)
     if get_origin(hint) is Annotated:
         inner, marks = _unwrap(get_args(hint)[0])
         return inner, (*marks, *get_args(hint)[1:])
-    if get_origin(hint) in (UnionType, Union):
+    if get_origin(hint) is Union:
         others = [other for other in get_args(hint) if other is not NoneType]
         if len(others) == 1:
             return _unwrap(others[0])

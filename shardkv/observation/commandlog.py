@@ -1,10 +1,8 @@
 """Logs of slow commands, large requests and large replies. Entries are newest first, with truncated arguments."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import islice
 from typing import Final
 
@@ -49,12 +47,19 @@ class CommandLog:
         name: bytes,
         most: int,
         limits: tuple[int, int] = (WORDS_MAX, WORD_MAX),
-    ) -> None:
-        """Add an entry and drop the oldest beyond ``most``. For ``limits`` see ``shortened``."""
+    ) -> int:
+        """Add an entry and drop the oldest beyond ``most``. Returns its ID. For ``limits`` see ``shortened``."""
         self._entries.appendleft(Entry(self._next, at, amount, shortened(words, *limits), address, name, len(words)))
         self._next += 1
         while len(self._entries) > most:
             self._entries.pop()
+        return self._next - 1
+
+    def name_sender(self, entry_id: int, address: str, name: bytes) -> None:
+        """Replace the client of an entry, if the entry is still there."""
+        place = self._next - 1 - entry_id
+        if 0 <= place < len(self._entries):
+            self._entries[place] = replace(self._entries[place], address=address, name=name)
 
     def newest(self, count: int) -> list[Entry]:
         """Up to ``count`` entries, the newest first; -1: all."""

@@ -4,8 +4,6 @@ Up to ``FINE_MAX`` microseconds durations are counted in eighths of a microsecon
 adds to directly; longer ones in 128 buckets for each power of two of nanoseconds, up to a second.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
 from itertools import accumulate, chain, compress, repeat
@@ -61,11 +59,15 @@ class Durations:
     def add_new_to(self, total: Durations) -> None:
         """Add the calls since this was last called to another histogram. Only changed buckets cost a step in Python."""
         if self.fine != self._fine_taken:
-            total.fine = list(map(add, total.prepare(), map(sub, self.fine, self._fine_taken or repeat(0))))
+            total.fine = list(
+                map(
+                    add, total.prepare(), map(sub, self.fine, self._fine_taken or repeat(0), strict=False), strict=False
+                )
+            )
             self._fine_taken = self.fine.copy()
         counts = list(self.coarse.values())
         if counts != self._coarse_taken:
-            new = list(map(sub, counts, chain(self._coarse_taken, repeat(0))))
+            new = list(map(sub, counts, chain(self._coarse_taken, repeat(0)), strict=False))
             for place, count in zip(compress(self.coarse, new), filter(None, new), strict=True):
                 total.coarse[place] = total.coarse.get(place, 0) + count
             self._coarse_taken = counts

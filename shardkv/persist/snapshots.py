@@ -4,11 +4,9 @@ The databases' change counter is never reset. A snapshot records its value at th
 changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     from ..config import Config
@@ -27,7 +25,7 @@ MISCONF: Final = (
 )
 
 #: (seconds, changes): a snapshot is due when both are reached.
-Rule: TypeAlias = "tuple[int, int]"
+type Rule = tuple[int, int]
 
 
 @dataclass(slots=True)
@@ -36,7 +34,8 @@ class SnapshotState:
 
     last_save: int = 0  #: the time of the last successful save, or of startup
     last_try: int = 0
-    ok: bool = True  #: the last background save succeeded
+    ok: bool = True  #: the last save succeeded
+    is_unwritable: bool = False  #: the node has found that it cannot create a file in its folder
     last_seconds: int = -1  #: the duration of the last background save
     saves: int = 0  #: saves requested
     last_copied: int = 0  #: bytes copied on write by the last one
@@ -61,9 +60,13 @@ class SnapshotState:
         elif not aborted:
             self.ok = False
 
+    def failed(self, now: int) -> None:
+        """Record that a synchronous save has failed."""
+        self.ok, self.last_try = False, now
+
     def stored(self, now: int, changes: int) -> None:
         """Record that a snapshot up to this change count is on disk."""
-        self.ok = True
+        self.ok, self.is_unwritable = True, False
         self.last_save = now
         self.saved_changes = changes
 
@@ -79,10 +82,17 @@ class SnapshotState:
         return self.scheduled and self._may_try(now)
 
     def _may_try(self, now: int) -> bool:
-        return self.ok or now - self.last_try > RETRY_SECONDS
+        return self.ok or self.is_retry_due(now)
+
+    @property
+    def is_failing(self) -> bool:
+        """Whether the last save has failed, or the next one would."""
+        return self.is_unwritable or not self.ok
+
+    def is_retry_due(self, now: int) -> bool:
+        """Whether the last failure is long enough ago."""
+        return self.is_failing and now - self.last_try > RETRY_SECONDS
 
     def refusal(self, config: Config) -> str | None:
         """The error that writes are answered with while snapshots fail, or None."""
-        if self.ok or not config.stop_writes_on_bgsave_error or not config.save:
-            return None
-        return MISCONF
+        return MISCONF if self.is_failing and config.stop_writes_on_bgsave_error and config.save else None

@@ -4,12 +4,10 @@ Each subscriber also holds its own subscriptions in three ordered sets. Only thi
 is kept in subscription order, so that delivery order is deterministic.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator
 from enum import Enum
 from itertools import filterfalse
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from ..extensions import SharedField
 from ..values.globs import Matcher, glob
@@ -35,9 +33,6 @@ class Subscriber(Hashable, Protocol):
         """The users who have made some of these subscriptions."""
 
 
-S = TypeVar("S", bound=Subscriber)
-
-
 class ChannelKind(Enum):
     """The kind of subscription. Its value is the prefix of the command and confirmation names."""
 
@@ -46,7 +41,7 @@ class ChannelKind(Enum):
     SHARD = "s"
 
 
-class Channels(Generic[S]):
+class Channels[S: Subscriber]:
     """All subscriptions of one node. An exact name costs O(1) to look up, patterns O(number of patterns)."""
 
     __slots__ = ("_matchers", "_subscribers", "by_pattern", "exact", "subscribed")
@@ -162,6 +157,3 @@ def own_names(subscriber: Subscriber, kind: ChannelKind) -> dict[bytes, None]:
     if kind is ChannelKind.EXACT:
         return subscriber.channels
     return subscriber.patterns if kind is ChannelKind.PATTERN else subscriber.shard_channels
-
-
-Way = ChannelKind  #: its name before 0.5.0 (9e05262b)

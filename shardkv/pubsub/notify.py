@@ -6,8 +6,7 @@ keys, ``o`` overwritten keys, ``c`` changed types. ``A`` is all of them but the 
 by event; for ``S``, ``T``, ``I`` and ``V`` see ``field_events``.
 """
 
-from __future__ import annotations
-
+import re
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import Final
@@ -41,6 +40,9 @@ CLASS_OF: Final[dict[str, str]] = {event: letter for letter, events in _EVENTS.i
 """The class letter of every core event. Other events are those of modules."""
 
 
+_EVENT_CHANNEL: Final = re.compile(rb"__((?:sub)?key(?:space|event)|subkeyspaceitem|subkeyspaceevent)@\d+__:")
+
+
 @dataclass(frozen=True, slots=True)
 class Wanted:
     """What an option's value asks for: the events, and the channels on which they are published."""
@@ -64,6 +66,25 @@ def wanted(letters: str) -> Wanted | None:
     if not (events or "d" in classes) or not any(letter in letters for letter in "KESTIV"):
         return None
     return Wanted(events, by_key, by_event, "d" in classes, any(letter in letters for letter in "mnocSTIV"))
+
+
+def key_of_event(channel: bytes, payload: bytes) -> bytes | None:
+    """The key that a keyspace event is about; None for any other message."""
+    found = _EVENT_CHANNEL.match(channel)
+    if found is None:
+        return None
+    rest = channel[found.end() :]
+    match found[1]:
+        case b"keyevent":
+            return payload
+        case b"subkeyevent":
+            size, _, rest = payload.partition(b":")
+            return rest[: int(size)] if size.isdigit() and len(size) < 20 else rest
+        case b"subkeyspaceitem":
+            return rest.partition(b"\n")[0]
+        case b"subkeyspaceevent":
+            return rest.partition(b"|")[2]
+    return rest
 
 
 def key_channel(database: int, key: bytes) -> bytes:

@@ -5,8 +5,6 @@ a client reads until it next changes. *Broadcast* mode stores only prefixes, and
 the round (``broadcasts``).
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -15,6 +13,7 @@ from typing import Final
 
 from ..errors import ReplyError
 from ..extensions import SharedField
+from ..utf8 import to_text
 
 #: The bytes of a key's object without its text.
 KEY_BYTES: Final = 40
@@ -293,7 +292,7 @@ def _overlap(one: bytes, other: bytes) -> bool:
 
 
 def _overlapping(prefix: bytes, kind: str, other: bytes) -> ReplyError:
-    first, second = (word.decode("utf-8", "surrogateescape") for word in (prefix, other))
+    first, second = (to_text(word) for word in (prefix, other))
     return ReplyError(
         f"ERR Prefix '{first}' overlaps with {kind} '{second}'. Prefixes for a single client must not overlap."
     )

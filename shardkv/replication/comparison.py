@@ -8,8 +8,6 @@ Keys are visited in an order that is the same on every node: by database, by slo
 key's place in that order is its *position*, so a question names its keys by a range of positions.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import Final, NamedTuple
 
@@ -49,7 +47,7 @@ class Question(NamedTuple):
     keys_max: int  #: a replica with many more keys than its primary stops after this many
 
     def replicated(self) -> list[bytes]:
-        """The request in the stream. Redis and shardkv before 0.6.0 silently ignore an ACK from their primary."""
+        """The request in the stream. Redis silently ignores an ACK from its primary."""
         return [b"REPLCONF", b"ACK", b"0", FIELD, msgpack.packb([self.name, self.topic.value, *self[2:]])]
 
     @classmethod

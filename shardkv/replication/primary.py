@@ -11,12 +11,10 @@ a snapshot is being written to a file joins it by copying another replica's queu
 This module does no I/O: its methods return what is due, and the caller does it.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from enum import Enum
 from math import inf
-from typing import Final, TypeAlias
+from typing import Final
 
 from ..extensions import SharedField
 
@@ -47,7 +45,6 @@ class Replica:
     takes_mark: bool = False  #: REPLCONF capa eof
     speaks_psync2: bool = False
     reads_redis: bool = False  #: REPLCONF capa rdb-12: field times in the form of Redis
-    reads_extended: bool = field(default=False, kw_only=True)  #: REPLCONF capa rdb-14
     reads_8_12: bool = field(default=False, kw_only=True)  #: REPLCONF capa rdb-17
     follows: str = field(default="", kw_only=True)  #: the id of its primary in a cluster
     version: str = ""
@@ -87,6 +84,11 @@ class Replica:
         """Whether it reads hash field expiry only in Valkey 9's format."""
         major = self.version.partition(".")[0]
         return major.isdecimal() and int(major[:9]) >= _VALKEY_TIMES and not self.reads_redis
+
+    @property
+    def is_outdated(self) -> bool:
+        """Whether it is a node of shardkv that would drop some of today's data and commands."""
+        return self.reads_redis and not self.reads_8_12
 
     def lag(self, now: int) -> int:
         """Whole seconds since it was last heard from."""
@@ -147,7 +149,7 @@ class EndBacklog:
     """Free the backlog: no replica has reconnected in time."""
 
 
-Due: TypeAlias = Ping | KeepWaiting | Drop | Snapshot | EndBacklog
+type Due = Ping | KeepWaiting | Drop | Snapshot | EndBacklog
 
 
 class Primary:

@@ -19,8 +19,6 @@ doubles up to ``FAILURE_DELAY_MAX``. An established link that breaks is reconnec
 lengths and marks have limits, and a violation closes the link.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
@@ -60,9 +58,9 @@ MARK_SIZE: Final = 40
 ANNOUNCED_VERSION: Final = b"9.2.0"
 #: Announced to a shardkv primary: Redis's format for field expiry is supported too.
 READS: Final = b"rdb-12"
-#: Announces support for Redis 8.8's data and commands, which versions before 0.1.0 (06737c1) lack.
+#: Announces support for Redis 8.8's data and commands. Only ``releases.OLDEST_PEER`` reads it.
 READS_EXTENDED: Final = b"rdb-14"
-#: The same for Redis 8.12, whose data and commands versions before 0.9.0 lack.
+#: The same for Redis 8.12. A primary refuses a replica that announces ``READS`` without it.
 READS_8_12: Final = b"rdb-17"
 #: Precedes the id of the cluster node that the replica means to follow. Another one may have its address now.
 FOLLOWS: Final = b"follows-"

@@ -1,9 +1,6 @@
 """What the caller of ``ReplicaLink`` must do, in the order given."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TypeAlias
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,7 +81,7 @@ class Note:
     text: str
 
 
-Effect: TypeAlias = (
+type Effect = (
     Dial
     | Hangup
     | Send

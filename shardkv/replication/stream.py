@@ -3,8 +3,6 @@
 Each command is encoded once and buffered until ``take``, so a round costs one backlog append and one send per replica.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from ..extensions import SharedField
@@ -43,7 +41,7 @@ class Stream:
             data = b"*3\r\n%b%b%b%b%b%b\r\n" % (
                 _FIRST[len(first)], first, _NEXT[len(second)], second, _NEXT[len(third)], third
             )  # fmt: skip
-        except (ValueError, IndexError):
+        except ValueError, IndexError:
             data = pack_request(tuple(words))
         if database is not None and database.index != self.database:
             self.database = database.index

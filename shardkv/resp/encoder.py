@@ -1,12 +1,11 @@
 """Encodes replies as RESP2 or RESP3. ``replies`` lists the mapping of Python types."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import chain, groupby, islice
 from typing import Any, Final
 
 from ..errors import ReplyError
+from ..utf8 import to_bytes
 from .numbers import format_double
 from .replies import (
     NO_REPLY,
@@ -121,8 +120,8 @@ def encode_bulks(items: Sequence[bytes], sizes: set[int]) -> bytes:
 
 
 def encode_error(text: str) -> bytes:
-    """An error reply. Line ends become spaces; lone surrogates are the bytes they stand for (surrogateescape)."""
-    return b"-%b\r\n" % text.encode("utf-8", "surrogateescape").translate(_LINE_ENDS)
+    """An error reply. Line ends become spaces; lone surrogates are the bytes they stand for."""
+    return b"-%b\r\n" % to_bytes(text).translate(_LINE_ENDS)
 
 
 def _bulk(parts: list[bytes], reply: bytes, resp3: bool) -> None:
@@ -161,7 +160,7 @@ def _double(parts: list[bytes], reply: float, resp3: bool) -> None:
 
 
 def _simple(parts: list[bytes], reply: Simple, resp3: bool) -> None:
-    text = reply.encode("utf-8", "surrogateescape")
+    text = to_bytes(reply)
     parts.append(b"+%b\r\n" % text.translate(_LINE_ENDS))
 
 

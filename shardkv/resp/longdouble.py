@@ -4,12 +4,10 @@ A finite value is ``(mantissa, exponent)`` and means ``mantissa * 2 ** exponent`
 most 64 bits. Every operation is exact and then rounded once to nearest, ties to even, as the hardware does it.
 """
 
-from __future__ import annotations
-
 from decimal import Context, Decimal
 from fractions import Fraction
 from math import inf
-from typing import Final, TypeAlias
+from typing import Final
 
 from ..errors import NotAFloat, ReplyError
 from ..extensions import is_compiled
@@ -20,9 +18,9 @@ if is_compiled(".long_doubles", __package__):
 else:
     sum_of = None  # type: ignore[assignment]  # nothing is compiled
 
-LongDouble: TypeAlias = tuple[int, int]
+type LongDouble = tuple[int, int]
 #: The exact value of a long double, which can be compared. Only infinities and NaN are floats.
-Exact: TypeAlias = int | Fraction | float
+type Exact = int | Fraction | float
 
 _BITS: Final = 64
 _LOWEST: Final = -16445

@@ -1,7 +1,5 @@
 """Numbers as Redis reads and writes them."""
 
-from __future__ import annotations
-
 import math
 import re
 from typing import TYPE_CHECKING, Final
@@ -96,7 +94,7 @@ def parse_float(word: bytes) -> float:
         raise NotAFloat
     try:
         value = float.fromhex(word.decode("ascii"))
-    except (OverflowError, ValueError):
+    except OverflowError, ValueError:
         raise NotAFloat from None
     if value == 0.0 and ((match[1] or b"") + (match[2] or match[3] or b"")).strip(b"0"):
         raise NotAFloat

@@ -8,8 +8,6 @@ Neither allocates anything for a length that a client has only announced. ``hire
 a client's bytes.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable
 from itertools import chain
@@ -40,8 +38,7 @@ class RequestParser:
 
     __slots__ = ("_careful", "authenticated", "between_requests", "max_bulk")
 
-    def __init__(self, *, max_bulk: int = 512 * 1024 * 1024, probe: bytes = b"") -> None:
-        """``probe`` has no effect since 0.8.0."""
+    def __init__(self, *, max_bulk: int = 512 * 1024 * 1024) -> None:
         self.max_bulk = max_bulk
         self.authenticated = True
         self._careful = CarefulParser(max_bulk=max_bulk)

@@ -5,13 +5,12 @@ since clients can see them: a header ends at its CR (the byte after it is skippe
 (the two bytes after it are skipped), and a NUL hides the rest of a line.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from io import SEEK_END, BytesIO
 from typing import Final
 
 from ..errors import NotAnInteger
+from ..utf8 import to_text
 from .inline import split_words
 from .numbers import parse_int
 
@@ -151,7 +150,7 @@ class CarefulParser:
                 return size
             if data[position] != 36:
                 # The byte as it is: the encoder of errors undoes this decoding.
-                found = data[position : position + 1].decode("utf-8", "surrogateescape")
+                found = to_text(data[position : position + 1])
                 return self._fail(f"expected '$', got '{found}'")
             try:
                 length = parse_int(data[position + 1 : end])

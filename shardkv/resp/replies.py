@@ -26,12 +26,10 @@ bool                   boolean (``:1``/``:0`` in RESP2)
 =====================  ==========================================================
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 
 class Simple(str):
@@ -112,7 +110,7 @@ class Push:
     items: Sequence[Any]
 
 
-Reply: TypeAlias = Any
+type Reply = Any
 """Any of the above; ``Any`` because the union is recursive and every command returns one arm of it."""
 
 OK: Final = Simple("OK")

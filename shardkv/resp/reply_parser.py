@@ -1,10 +1,9 @@
 """Turns an encoded reply back into the value that a command returned, as far as RESP tells."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ..errors import ReplyError
+from ..utf8 import to_text
 from .replies import BigNumber, Named, SetReply, Simple, Verbatim
 
 
@@ -24,7 +23,7 @@ def _parse(data: bytes, at: int) -> tuple[Any, int]:
         end = at + int(text)
         return data[at:end] if kind == b"$" else Verbatim(data[at + 4 : end], data[at : at + 3]), end + 2
     if kind in b"+-":
-        line = text.decode("utf-8", "surrogateescape")
+        line = to_text(text)
         return Simple(line) if kind == b"+" else ReplyError(line), at
     if kind in b",#(":
         return float(text) if kind == b"," else text == b"t" if kind == b"#" else BigNumber(text), at

@@ -8,12 +8,10 @@ they are and null as ``nil``.
 A script's result is converted to a reply in ``sandbox.lua``.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable
 from io import BytesIO
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from hiredis import Reader
 
@@ -33,9 +31,10 @@ from ..resp.replies import (
     Simple,
     Verbatim,
 )
+from ..utf8 import to_bytes, to_text
 
 #: Makes a Lua table of a list, or of a dict.
-MakeTable: TypeAlias = Callable[[Any], Any]
+type MakeTable = Callable[[Any], Any]
 
 _ONLY_BYTES: Final = {bytes}
 
@@ -49,7 +48,7 @@ def number_word(number: float) -> bytes:
 
 def error_bytes(error: ReplyError) -> bytes:
     """The text of an error as a script sees it."""
-    return error.text.encode("utf-8", "surrogateescape")
+    return to_bytes(error.text)
 
 
 def weight(reply: Any) -> int:
@@ -132,7 +131,7 @@ class Converter:
         return row(reply)
 
     def _status(self, reply: str) -> Any:
-        return self._table({b"ok": reply.encode("utf-8", "surrogateescape")})
+        return self._table({b"ok": to_bytes(reply)})
 
     def _error(self, reply: ReplyError) -> Any:
         return self._table({b"err": error_bytes(reply), b"ignore_error_stats_update": True})
@@ -188,7 +187,7 @@ def _with_simple_strings(source: BytesIO) -> Any:
     line = source.readline()
     kind, text = line[:1], line[1:-2]
     if kind == b"+":
-        return Simple(text.decode("utf-8", "surrogateescape"))
+        return Simple(to_text(text))
     if kind == b":":
         return int(text)
     if kind not in b"*%~$=" or text == b"-1":

@@ -5,8 +5,6 @@ session: it holds the source, breakpoints and pending output, and decides where 
 stopping and everything that needs the script's stack frames.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from typing import Any, Final, Protocol
@@ -15,6 +13,7 @@ from ..errors import NotAnInteger, ReplyError
 from ..resp.encoder import encode
 from ..resp.numbers import parse_int
 from ..resp.parser import RequestParser
+from ..utf8 import to_bytes
 from .debug_format import human
 
 BREAKPOINTS_MAX: Final = 64
@@ -151,7 +150,7 @@ class Debugger:
         if not self.stepping:
             return
         if isinstance(reply, ReplyError):
-            text = reply.text.encode("utf-8", "surrogateescape")
+            text = to_bytes(reply.text)
             self.say(b"<error> " + (text.removeprefix(b"ERR ") if refused else b"-" + text))
         if not refused:
             self.value(b"<reply> " + human(encode(reply, resp3)))

@@ -8,8 +8,6 @@ and passes values in and out. It handles three risks:
 - A script's garbage is collected after it ends, if there is a lot.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Any, Final
@@ -19,6 +17,7 @@ from lupa.lua51 import LuaError, LuaMemoryError, LuaRuntime
 
 from ..errors import ReplyError
 from ..resp.replies import OK
+from ..utf8 import to_bytes, to_text
 from .api import CONSTANTS, EVAL_ONLY, NAMES, NO_MEMORY, Api, Raised
 from .arguments import SATURATED
 from .cache import Script
@@ -186,7 +185,7 @@ class Sandbox:
         except Raised:
             raise ReplyError(_NO_ROOM_TO_COMPILE) from None
         if isinstance(result, tuple):
-            raise ReplyError(complaint + result[1].decode("utf-8", "surrogateescape"))
+            raise ReplyError(complaint + to_text(result[1]))
         return result
 
     def give_handle(self, code: Script | Function) -> int:
@@ -200,10 +199,10 @@ class Sandbox:
         try:
             message = self._load_library(function)
         except LuaError as error:
-            message = str(error).encode("utf-8", "surrogateescape")
+            message = to_bytes(str(error))
         if message is not None:
             self.tidy_up()
-            raise ReplyError("ERR Error registering functions: " + message.decode("utf-8", "surrogateescape"))
+            raise ReplyError("ERR Error registering functions: " + to_text(message))
 
     def state_of(self, callbacks: Iterable[Any]) -> LibraryState:
         """The state of a library that has just been loaded, and has registered these. Raises ReplyError."""
@@ -271,7 +270,7 @@ def _failure(name: str, facts: tuple[Any, ...]) -> ScriptError:
     """The error that ended a script, with its location. A redirection gets none, because clients parse its text."""
     text: bytes = facts[0]
     source, line, counted = (*facts[1:], None, None, None)[:3]
-    shown = text.decode("utf-8", "surrogateescape")
+    shown = to_text(text)
     if isinstance(source, bytes) and isinstance(line, bytes) and not (counted and text.startswith(b"MOVED ")):
-        shown += f" script: {name}, on {source.decode('utf-8', 'surrogateescape')}:{line.decode()}."
+        shown += f" script: {name}, on {to_text(source)}:{line.decode()}."
     return ScriptError(shown, counted=bool(counted))

@@ -1,13 +1,12 @@
 """The first line of a script or library: ``#!lua flags=no-writes`` or ``#!lua name=mylib``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from enum import IntFlag
 from typing import Final
 
-from ..config.quoting import split_words, to_bytes, to_text
+from ..config.quoting import split_words
 from ..errors import ReplyError
+from ..utf8 import to_bytes, to_text
 
 
 class ScriptFlags(IntFlag):

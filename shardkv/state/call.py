@@ -1,17 +1,13 @@
 """The command that is running: its client, its arguments and what it has changed so far."""
 
-from __future__ import annotations
-
-from typing import TypeAlias
-
 from ..declaration.spec import Command
 from ..extensions import SharedField
 from ..keyspace.database import Database
 from .session import Session
 
 #: Requests to propagate, each with the number of its database.
-Effects: TypeAlias = list[tuple[int, list[bytes]]]
-SavedCall: TypeAlias = tuple[Session, Database, Command, list[bytes], int, Effects | None, int]
+type Effects = list[tuple[int, list[bytes]]]
+type SavedCall = tuple[Session, Database, Command, list[bytes], int, Effects | None, int]
 
 
 class Call:
@@ -83,6 +79,11 @@ class Call:
         if self.effects is None:
             self.effects = []
         return self.effects
+
+    @property
+    def propagates_nothing(self) -> bool:
+        """Whether the request itself is not propagated, and nothing has taken its place yet."""
+        return self.effects == []
 
     def propagate_nothing(self) -> None:
         """Propagate neither the request nor its effects so far."""

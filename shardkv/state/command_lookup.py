@@ -3,14 +3,13 @@
 The table starts with lower-case and upper-case names. Other spellings are cached on first use, up to a limit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 
 from ..declaration.spec import Command
 from ..declaration.table import CommandTable
 from ..errors import ReplyError
+from ..utf8 import to_text
 
 #: The most mixed-case spellings that are cached.
 SPELLINGS_MAX: Final = 4096
@@ -76,4 +75,4 @@ class Names:
 
 
 def _shown(word: bytes) -> str:
-    return word[:QUOTED_MAX].decode("utf-8", "surrogateescape")
+    return to_text(word[:QUOTED_MAX])

@@ -7,7 +7,7 @@ One ``Context`` serves all requests of an engine in turn. ``now`` does not chang
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Generator, Sequence
-from typing import TYPE_CHECKING, Any, Final, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, Final, cast, overload
 
 from ..acl.selector import READ, WRITE, Selector
 from ..config import Config
@@ -45,7 +45,6 @@ if TYPE_CHECKING:
 
     from ..keyspace.database import Database, Value
 
-V = TypeVar("V")
 #: Bytes of the shortest element that a reply can have: an empty string.
 LEAST_ELEMENT: Final = 6
 STRING_TYPES = (bytes, int, bytearray)
@@ -137,7 +136,7 @@ class Context(Call):
                 db.usage.used(slot, key)
         return value
 
-    def read(self, key: bytes, kind: type[V]) -> V | None:
+    def read[V](self, key: bytes, kind: type[V]) -> V | None:
         """The value of a type, or None if there is no key. Raises WrongType."""
         value = self.lookup_read(key)
         if value is None or isinstance(value, kind):
@@ -181,7 +180,7 @@ class Context(Call):
                 db.usage.used(slot, key)
         return value
 
-    def lookup_write(self, key: bytes, kind: type[V]) -> V | None:
+    def lookup_write[V](self, key: bytes, kind: type[V]) -> V | None:
         """The value of a type for a writing command that makes no key, or None. Raises WrongType."""
         value = self.peek(key)
         if value is None:
@@ -209,7 +208,7 @@ class Context(Call):
             return value  # type: ignore[no-any-return]  # a Value is Any
         raise WrongType
 
-    def write(self, key: bytes, make: Callable[[], V], kind: type[V]) -> V:
+    def write[V](self, key: bytes, make: Callable[[], V], kind: type[V]) -> V:
         """The value of a type, made by ``make()`` if there is no key. Raises WrongType."""
         value = self.lookup_write(key, kind)
         if value is None:
@@ -218,10 +217,10 @@ class Context(Call):
         return value
 
     @overload
-    def edit(self, key: bytes, kind: type[V]) -> V | None: ...
+    def edit[V](self, key: bytes, kind: type[V]) -> V | None: ...
     @overload
-    def edit(self, key: bytes, kind: type[V], make: Callable[[], V]) -> V: ...
-    def edit(self, key: bytes, kind: type[V], make: Callable[[], V] | None = None) -> V | None:
+    def edit[V](self, key: bytes, kind: type[V], make: Callable[[], V]) -> V: ...
+    def edit[V](self, key: bytes, kind: type[V], make: Callable[[], V] | None = None) -> V | None:
         """The value to be changed in place. Without a key it is ``make()``, or None. Raises WrongType."""
         value = self.lookup_write(key, kind)
         if value is not None:
@@ -363,8 +362,6 @@ class Context(Call):
             raise TypeError("replicate takes the words of a request as bytes")
         self.propagate_only_effects().append(((db or self.db).index, list(words)))
 
-    look, find = lookup_read, lookup_write  # their earlier names, which modules may use
-
     # ---- databases, nested calls and blocking
 
     def database(self, index: int) -> Database:
@@ -434,11 +431,11 @@ class Context(Call):
         """Write a line to the log; ``level`` is debug, verbose, notice or warning."""
         self.world.log(level, text)
 
-    def options(self, table: type[V]) -> V:
+    def options[V](self, table: type[V]) -> V:
         """The current values of a module's options."""
         return cast("V", self.config)
 
-    def service(self, kind: type[V]) -> V:
+    def service[V](self, kind: type[V]) -> V:
         """This engine's instance of a module's service. It has seen all changes so far."""
         return cast("V", self.keys.services.get(kind, self.command.module))
 

@@ -4,8 +4,6 @@ Each name here stands for a module, which is imported when one of its attributes
 of an engine in a test's process. Importing one of these modules directly, in code that every engine loads, undoes it.
 """
 
-from __future__ import annotations
-
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
@@ -29,11 +27,13 @@ if TYPE_CHECKING:
     from ..cluster import orders
     from ..cluster.admin import describe
     from ..cluster.clients import front
+    from ..cluster.quorum import agreement as quorum_agreement
     from ..cluster.quorum import replies as quorum_replies
 else:
     describe = _LateModule("cluster.admin.describe")
     front = _LateModule("cluster.clients.front")
     orders = _LateModule("cluster.orders")
+    quorum_agreement = _LateModule("cluster.quorum.agreement")
     quorum_replies = _LateModule("cluster.quorum.replies")
 
-__all__ = ["NAMES", "describe", "front", "orders", "quorum_replies"]
+__all__ = ["NAMES", "describe", "front", "orders", "quorum_agreement", "quorum_replies"]

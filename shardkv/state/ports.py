@@ -1,7 +1,5 @@
 """Interfaces that the layers above plug into the state. ``World`` and ``Transport`` have their own files."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Final, Protocol
 
@@ -212,10 +210,12 @@ class ForwarderPort(Protocol):
         database: int,
         requests: list[bytes],
         repeatable: bool,
+        sender_of: Callable[[int], Session],
         returned: Callable[[list[bytes], bool], list[Session]],
     ) -> None:
-        """Send the requests of many clients to a node, once. ``returned`` gets the replies that have arrived, and
-        whether the other requests may have reached the node. It returns sessions whose output can be sent at once."""
+        """Send the requests of many clients to a node, once. ``sender_of`` returns the client of a request, by its
+        index. ``returned`` gets the replies that have arrived, and whether the other requests may have reached the
+        node. It returns sessions whose output can be sent at once."""
 
     def disconnect(self, session: Session) -> None:
         """Drop a disconnected client."""

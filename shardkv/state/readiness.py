@@ -4,8 +4,6 @@ A part that may have to refuse, delay or inspect requests adds a ``CheckReason``
 is no such reason, plain sessions skip the gates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import IntEnum, auto
 from typing import Final
@@ -22,6 +20,7 @@ from .wake_up import WakeUp
 from .world import World
 
 READ_ONLY: Final = "READONLY You can't write against a read only replica."
+NO_DATA: Final = "MASTERDOWN This replica has no copy of its primary's data until its first sync has ended."
 NO_LEASE: Final = "CLUSTERDOWN The cluster is down: most voters have not confirmed that this node is the primary"
 NO_REPLICAS: Final = "NOREPLICAS Not enough good replicas to write."
 
@@ -32,6 +31,7 @@ class CheckReason(IntEnum):
     LOADING = auto()
     PAUSED = auto()
     DISK_FAULT = auto()
+    UNSYNCED_WRITES = auto()  #: a read could reveal a write that a failing disk lacks
     BUSY_SCRIPT = auto()
     MONITORED = auto()
     INSTRUMENTED = auto()  #: nearly every request is logged or measured
@@ -144,8 +144,17 @@ class Readiness:
 
     def check_disk(self) -> None:
         """Call after a snapshot or an AOF write has failed or recovered."""
-        self.disk_fault = self.snapshots.refusal(self._config) or self.aof.refusal
+        config = self._config
+        self.disk_fault = self.snapshots.refusal(config) or self.aof.refusal or self.aof.start_refusal(config)
         self.require_checks(CheckReason.DISK_FAULT, self.disk_fault is not None)
+        self.require_checks(CheckReason.UNSYNCED_WRITES, bool(self.aof.lasting_fault))
+
+    @property
+    def cannot_log(self) -> bool:
+        """Whether a replica must wait for its disk, because a restart would lack what it applies now. Outside a
+        cluster, a snapshot is not expected to have each write."""
+        fault = self.disk_fault if self._config.cluster_enabled else self.aof.refusal
+        return fault is not None and not self._config.replica_ignore_disk_write_errors
 
     def write_refusal(self) -> ReplyError | None:
         """The error for a write by a script or stepped command that passed the gates earlier, or None."""
@@ -164,9 +173,12 @@ class Readiness:
 
     @property
     def keeps_keys(self) -> bool:
-        """Whether expiration and eviction must not delete keys now: during a pause, and while no quorum would
-        acknowledge the deletion."""
-        return self.pausing.until is not None or CheckReason.NO_QUORUM in self.check_reasons
+        """Whether expiration and eviction must not delete keys now: during a pause, and while no quorum or no
+        disk would acknowledge the deletion."""
+        reasons = self.check_reasons
+        return (
+            self.pausing.until is not None or CheckReason.NO_QUORUM in reasons or CheckReason.UNSYNCED_WRITES in reasons
+        )
 
     # ---- pauses
 

@@ -1,14 +1,13 @@
 """The state of one client connection, without its socket. The node sends what collects in ``out``."""
 
-from __future__ import annotations
-
 from collections import OrderedDict, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 
 from ..declaration.flags import Flags
 from ..extensions import SharedField
+from ..pubsub.notify import key_of_event
 from .mode import Mode
 
 if TYPE_CHECKING:
@@ -30,9 +29,9 @@ SESSION_BYTES: Final = 1600
 STEPS: Final = "transaction"
 
 #: What a client waits for at a key: True for the key to exist, the name of a consumer group, or None for anything else.
-Need: TypeAlias = bool | bytes | None
+type Need = bool | bytes | None
 #: A database's number and a key.
-Place: TypeAlias = tuple[int, bytes]
+type Place = tuple[int, bytes]
 
 
 class Waiters(OrderedDict["Session", Need]):
@@ -141,6 +140,7 @@ class Session:
     knows_cluster: bool = False  #: routes its own requests (CLIENT CAPA)
     shares_link: bool = False  #: a node's connection that carries the requests of many clients, so none may wait
     unlimited: bool = False  #: such a connection, a slot migration or a restore: no limit of one client applies
+    names_senders: bool = False  #: a node's connection that tells whose request was slow (CLIENT CAPA)
     imports: SharedField[bool] = False  #: sees expired keys while ``import-mode`` is on
     script_debug: SharedField[str] = ""  #: how its scripts run under the debugger: YES (in a fork), SYNC, or not at all
     is_replica: SharedField[bool] = False
@@ -226,6 +226,19 @@ class Session:
         if self.subscribed:
             return "pubsub"
         return "normal"
+
+    @property
+    def sees_every_key(self) -> bool:
+        """Whether replies and events may name any key."""
+        return self.user is None or self.user.unrestricted or self.user.may_use_every_key
+
+    def seen_keys(self, keys: list[bytes]) -> list[bytes]:
+        """Those of the keys whose names this client may learn."""
+        return keys if self.user is None or self.sees_every_key else [*filter(self.user.may_use, keys)]
+
+    def may_hear(self, channel: bytes, payload: bytes) -> bool:
+        """Whether this subscriber may get a message. A keyspace event names a key."""
+        return self.sees_every_key or (key := key_of_event(channel, payload)) is None or bool(self.seen_keys([key]))
 
     def postpone(self, words: list[bytes], event: str) -> None:
         """Hold a request back, as the client's first to run afterwards. ``event`` names the wait for LATENCY."""

@@ -1,7 +1,5 @@
 """Whether a node answers clients as its role requires, or why not. INFO, errors and the probes all give this."""
 
-from __future__ import annotations
-
 from ..cluster.phases import IS_LOADING, Phase, Reason, ReasonCode, Standing
 from .context import Context
 from .late_modules import quorum_replies
@@ -16,7 +14,10 @@ def standing(ctx: Context) -> Standing:
         return Standing(Phase.LOADING, IS_LOADING)
     alone = Standing(Phase.FOLLOWING if replication.is_replica else Phase.SERVING)
     phase, reason = alone if cluster is None else cluster.machine.standing
-    if readiness.disk_fault is not None:
+    if readiness.busy is not None and (script := ctx.scripts.running) is not None:
+        kind = "function" if script.is_function else "script"
+        reason = Reason(f"it is busy with the {kind} {script.name}", ReasonCode.BUSY_SCRIPT)
+    elif readiness.disk_fault is not None:
         error = readiness.disk_fault.removeprefix("MISCONF ")
         reason = Reason(f"it cannot write to its disk: {error}", ReasonCode.DISK_FAULT)
     elif replication.sync_refusal:

@@ -4,8 +4,6 @@ Elements are stored in chunks, in index order. A chunk is a packed array of inde
 costs nothing and every access is two binary searches.
 """
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Sequence
@@ -133,7 +131,7 @@ class ArrayValue:
 
     def set_from(self, start: int, values: Sequence[bytes]) -> int:
         """Store values at consecutive indexes; how many of these were empty."""
-        return sum(map(self.set, range(start, start + len(values)), values))
+        return sum(map(self.set, range(start, start + len(values)), values, strict=False))
 
     def delete(self, start: int, end: int) -> int:
         """Delete the elements of a range; how many there were."""

@@ -6,8 +6,6 @@ This module works around three faults of the library. ``contains_range`` overloo
 starts beyond the last one is never freed. Its statistics leave out the spare capacity of containers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import reduce
@@ -81,7 +79,7 @@ class BitmapValue:
         """A bitmap from the portable serialization of its ones. Raises Malformed."""
         try:
             ones = _roaring().deserialize(data)
-        except (ValueError, IndexError):
+        except ValueError, IndexError:
             raise Malformed("an invalid Roaring bitmap") from None
         with suppress(ValueError):  # The library ignores trailing bytes, but notices if one that it needs is missing.
             _roaring().deserialize(data[:-1])

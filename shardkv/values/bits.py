@@ -4,19 +4,17 @@ Long strings are processed in chunks, each turned into one integer, because Pyth
 in C.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from enum import Enum
 from itertools import compress
 from operator import and_, or_, xor
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from ..extensions import is_compiled
 from .strings import StringValue, string_bytes
 
-Text: TypeAlias = bytes | bytearray
+type Text = bytes | bytearray
 
 #: Bytes that become one integer.
 CHUNK: Final = 1 << 16

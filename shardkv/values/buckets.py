@@ -13,12 +13,10 @@ Keys can share a CRC, by design or because they end with their own. A collection
 to Python's keyed hash for good. Its cursors then carry a mark of the process, and one without it starts the walk again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from math import inf
-from typing import TYPE_CHECKING, ClassVar, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, ClassVar, Final
 from zlib import crc32
 
 from ..extensions import is_compiled
@@ -27,7 +25,6 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from random import Random
 
-V = TypeVar("V")
 
 _TARGET: Final = 64  #: mean bucket size: small enough for one scan step, large enough for low overhead
 _SPARSE: Final = 16  #: below this mean size, random keys are found by iteration
@@ -53,7 +50,7 @@ def _bytes_of(value: object) -> int:
     return 0 if value is True else _PER_VALUE + (len(value) if type(value) is bytes else 0)
 
 
-class Buckets(Generic[V]):
+class Buckets[V]:
     """A dict of bytes to values in many small dicts; the part of dict's interface that the keyspace and the values
     use."""
 
@@ -263,7 +260,7 @@ class Buckets(Generic[V]):
             assert all(self._hash(key) & ((1 << bits) - 1) == index for key in bucket)
 
 
-class KeyBuckets(Buckets[V]):
+class KeyBuckets[V](Buckets[V]):
     """The keys of a large slot. Their hash never changes, because SCAN's cursor has no room for a mark."""
 
     __slots__ = ()

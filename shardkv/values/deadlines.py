@@ -1,10 +1,9 @@
 """A priority queue of named deadlines, for expiring hash fields and set members, and the keys that have them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Final
 
+from ..extensions import SharedField
 from .heap import Movable
 from .zsets import ZSetValue
 
@@ -20,7 +19,7 @@ class Deadlines:
     __slots__ = ("_times",)
 
     def __init__(self, times: dict[bytes, int] | None = None) -> None:
-        self._times = ZSetValue()
+        self._times: SharedField[ZSetValue] = ZSetValue()
         for name, at in (times or {}).items():
             self.set(name, at)
 

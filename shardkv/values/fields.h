@@ -53,25 +53,57 @@ static inline void field_set(PyObject *object, Field field, PyObject *value) {
     Py_XDECREF(old);
 }
 
-/* The value of an int. Times and offsets have two digits, for which only PyLong_AsLong has a short way. */
+/* An int consists of digits of PyLong_SHIFT bits. Their count is negative if the int is. Times have two digits. */
+#define int_tag(number) ((Py_ssize_t)((PyLongObject *)(number))->long_value.lv_tag)
+#define digit_count(number) ((1 - (int_tag(number) & _PyLong_SIGN_MASK)) * (int_tag(number) >> _PyLong_NON_SIZE_BITS))
+#define digits_of(number) (((PyLongObject *)(number))->long_value.ob_digit)
+
 static inline long long int_value(PyObject *number) {
 #ifdef CHECKED_CASTS
     if (!PyLong_Check(number)) wrong_cast(number, "int", "a field");
 #endif
-#if SIZEOF_LONG == 8
-    return PyLong_AsLong(number);
-#else
+    Py_ssize_t count = digit_count(number);
+    if (count == 0) return 0;
+    if (count == 1 || count == -1) return count * (long long)digits_of(number)[0];
+    if (count == 2) return (long long)digits_of(number)[1] << PyLong_SHIFT | digits_of(number)[0];
     return PyLong_AsLongLong(number);
-#endif
 }
 
-/* Adds to a field that holds an int. -1 with an exception when there is no memory for the sum. */
-static inline int field_add(PyObject *object, Field field, long long more) {
+/* Nobody can tell that a number is overwritten if only its field refers to it. That saves an allocation. */
+#ifdef Py_GIL_DISABLED
+#define is_unshared(number, type) 0
+#else
+#define is_unshared(number, type) (Py_REFCNT(number) == 1 && Py_IS_TYPE(number, &(type)))
+#endif
+/* Python may expect that there is only one object for each int up to this one. */
+#define SMALL_INT_MAX 1024
+
+/* Puts a new reference into a field. Returns -1 if it is NULL, which means that there was no memory. */
+static inline int field_take(PyObject **place, PyObject *value) {
+    if (value == NULL) return -1;
+    Py_SETREF(*place, value);
+    return 0;
+}
+
+/* Stores a number in a field that holds an int. It is not inlined, so that its many callers stay small. */
+static __attribute__((noinline, unused)) int field_store_int(PyObject *object, Field field, long long value) {
     PyObject **place = field_place(object, field), *old = *place;
-    PyObject *sum = PyLong_FromLongLong(int_value(old) + more);
-    if (sum == NULL) return -1;
-    *place = sum;
-    Py_DECREF(old);
+    long long high = value >> PyLong_SHIFT;
+    if (!is_unshared(old, PyLong_Type) || value <= SMALL_INT_MAX || high >= PyLong_BASE || digit_count(old) != 1 + !!high)
+        return field_take(place, PyLong_FromLongLong(value));
+    digits_of(old)[0] = value & PyLong_MASK;
+    if (high) digits_of(old)[1] = high;
+    return 0;
+}
+
+static inline int field_add(PyObject *object, Field field, long long more) {
+    return field_store_int(object, field, int_value(field_get(object, field)) + more);
+}
+
+static inline int field_store_float(PyObject *object, Field field, double value) {
+    PyObject **place = field_place(object, field);
+    if (!is_unshared(*place, PyFloat_Type)) return field_take(place, PyFloat_FromDouble(value));
+    ((PyFloatObject *)*place)->ob_fval = value;
     return 0;
 }
 

@@ -9,6 +9,9 @@ changes from a list to a tuple, every place that still treats it as a list stops
     borrow_list(stream, NODES)            # a pointer to the value, which leaves its reference count alone
     field_set_list(stream, NODES, nodes)
 
+``field_add``, ``field_store_int`` and ``field_store_float`` take numbers of C. They overwrite the field's object if
+nothing else refers to it, so a borrowed pointer to that object does not keep the old value.
+
 ``tests/repository/test_shared_fields.py`` checks each declaration against the annotation in the Python class.
 """
 
@@ -28,6 +31,7 @@ cdef extern from "fields.h":
     long long field_int(PyObject *, IntField) noexcept
     object field_int_object "field_reference"(PyObject *, IntField)
     void field_set_int "field_set"(PyObject *, IntField, object) noexcept
+    int field_store_int(PyObject *, IntField, long long) except -1
     int field_add(PyObject *, IntField, long long) except -1
     PyObject *borrow_int "field_get"(PyObject *, IntField) noexcept
 
@@ -43,6 +47,7 @@ cdef extern from "fields.h":
     FloatField float_field "find_field"(object, const char *, const char *) except *
     double field_float(PyObject *, FloatField) noexcept
     void field_set_float "field_set"(PyObject *, FloatField, object) noexcept
+    int field_store_float(PyObject *, FloatField, double) except -1
 
     ctypedef struct BytesField:
         pass

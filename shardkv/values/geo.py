@@ -4,12 +4,10 @@ Distances are in metres, coordinates in degrees. A search covers the geohash cel
 neighbours. Cell size and order match Redis's, because they determine the order of results.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from math import asin, cos, isfinite, nan, pi, sin, sqrt
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from ..extensions import is_compiled
 from .geohash import STEPS, Cell, Point, decode, encode
@@ -25,7 +23,7 @@ if TYPE_CHECKING:
     from .zsets import Entry, ZSetValue
 
 #: From a point to its distance in metres, or None if it lies outside.
-Gauge: TypeAlias = Callable[[Point], float | None]
+type Gauge = Callable[[Point], float | None]
 
 _EARTH_RADIUS: Final = 6372797.560856
 _HALF_EQUATOR: Final = 20037726.37  #: of the Mercator projection
@@ -113,7 +111,7 @@ class Rectangle:
         return measure
 
 
-Shape: TypeAlias = Circle | Rectangle
+type Shape = Circle | Rectangle
 
 
 class Found(NamedTuple):

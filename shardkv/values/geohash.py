@@ -5,10 +5,8 @@ holds hashes of 26 steps, 52 bits, as scores. Coordinates are degrees; the order
 so that scores and coordinates come out the same to the last bit.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from ..extensions import is_compiled
 
@@ -17,8 +15,8 @@ if is_compiled(".kernels", __package__):
 else:
     middle = None  # type: ignore[assignment]  # nothing is compiled
 
-Range: TypeAlias = tuple[float, float]
-Point: TypeAlias = tuple[float, float]  #: longitude, latitude
+type Range = tuple[float, float]
+type Point = tuple[float, float]  #: longitude, latitude
 
 #: What can be encoded: the square that the web's Mercator projection shows.
 LONGITUDES: Final[Range] = (-180.0, 180.0)

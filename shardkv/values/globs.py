@@ -9,18 +9,16 @@ between two stars matches as far left as it can and is never reconsidered. That 
 help what follows), and no pattern costs more than its length times the length of the text.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from functools import lru_cache, partial
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from ..extensions import is_compiled
 
-Matcher: TypeAlias = Callable[[bytes], bool]
+type Matcher = Callable[[bytes], bool]
 #: The bytes that one position of a pattern accepts; None: any.
-Place: TypeAlias = "frozenset[int] | None"
+type Place = frozenset[int] | None
 
 #: Longer patterns are matched step by step: their compilation would cost more than it saves.
 COMPILED_MAX: Final = 512

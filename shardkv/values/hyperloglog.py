@@ -5,12 +5,10 @@ marks it stale), then 16384 registers, sparse or dense. Every register holds the
 hashes that belong to it; Ertl's estimator turns the registers into a cardinality with a standard error of 0.81 %.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from itertools import chain
 from math import floor, inf, sqrt
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from ..extensions import is_compiled
 from ..resp.numbers import INT64_MAX
@@ -28,7 +26,7 @@ from .registers import (
 )
 from .sparse_registers import CorruptSketch, SparseWriter, all_zeros, expand, opcodes
 
-Text: TypeAlias = bytes | bytearray
+type Text = bytes | bytearray
 
 _MAGIC: Final = b"HYLL"
 _HEADER: Final = 16

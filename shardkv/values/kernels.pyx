@@ -441,14 +441,27 @@ cdef enum:
     REGISTER_COUNT = 16384
 
 
+cdef extern from "dense_registers.h":
+    Py_ssize_t raise_many_dense(unsigned char *registers, Text body, Py_ssize_t size) noexcept
+
+
 def raise_registers(bytearray registers not None, text, Py_ssize_t start, bint sparse):
     cdef const char *source = text
-    cdef Text at = <Text>source + start, end = <Text>source + len(text)
-    cdef unsigned char *out = <unsigned char *>PyByteArray_AS_STRING(registers)
+    if len(registers) != REGISTER_COUNT:
+        return False
+    return unite_registers(registers, <Text>source + start, len(text) - start, sparse)
+
+
+cdef bint unite_registers(unsigned char *out, const unsigned char *body, Py_ssize_t size, bint sparse) noexcept:
+    """Raise registers of one byte each to those in the body of a HyperLogLog. Return False if that is corrupt."""
+    cdef Text at = body, end = body + size
     cdef Py_ssize_t index = 0, span
     cdef unsigned int four, value
-    if len(registers) != REGISTER_COUNT or (not sparse and end - at != REGISTER_COUNT * 6 // 8):
-        return False
+    if not sparse:
+        if size != REGISTER_COUNT * 6 // 8:
+            return False
+        index = raise_many_dense(out, body, size)
+        at += index // 4 * 3
     while at < end and not sparse:
         four = at[0] | at[1] << 8 | at[2] << 16
         for span in range(4):

@@ -5,8 +5,6 @@ back-length), for reverse iteration. Canonical integers are stored as numbers. S
 fast paths.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from struct import Struct
 from struct import error as StructError
@@ -172,6 +170,14 @@ def is_disputed(element: bytes) -> bool:
     return entry_size(element) in _DISPUTED
 
 
+def with_short_back_length(encoded: bytes) -> bytes:
+    """An encoded element as Redis 8.8 and Valkey 9.1 read it, which differs only if it is disputed."""
+    if len(encoded) not in _DISPUTED:
+        return encoded
+    size = 5 + _from_bytes(encoded[1:5], "little")
+    return encoded[:size] + _spread(size, len(encoded) - size - 1)
+
+
 def wrap(parts: list[bytes], count: int) -> bytes:
     """A listpack of already encoded elements."""
     body = b"".join(parts)
@@ -242,7 +248,7 @@ def decode_numbers(blob: bytes) -> list[Any]:
             if blob[close] != size:
                 raise Malformed("a listpack element with a wrong back-length")
             at = close + 1
-    except (IndexError, StructError):
+    except IndexError, StructError:
         raise Malformed("a listpack element that is truncated or has an unknown encoding") from None
     if at != end:
         raise Malformed("a truncated listpack element")

@@ -1,8 +1,6 @@
 """Random selection of the members or fields of a collection, in any form."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 
 from .packs import IntSet, Pack
 
@@ -11,7 +9,7 @@ if TYPE_CHECKING:
 
     from .buckets import Elements
 
-Keyed: TypeAlias = "Pack | IntSet | Elements[Any]"
+type Keyed = Pack | IntSet | Elements[Any]
 
 #: If more than 1/SPARSE of the keys are wanted, go through all keys instead of drawing them one by one.
 SPARSE: Final = 3

@@ -5,18 +5,16 @@ pattern becomes a Thompson NFA. Compiled code follows its nodes directly. Withou
 reach are built on demand and cached.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import lru_cache
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 
 from ..extensions import is_compiled
 from .regex_syntax import WORD, Tree, invalid, parse
 
 #: Maps a byte or END to the next state, or to the verdict; _KEY to its NFA nodes and the kind of the byte before.
-State: TypeAlias = dict[int, Any]
+type State = dict[int, Any]
 
 _MAX_STEPS: Final = 20_000
 _MAX_DEPTH: Final = 250

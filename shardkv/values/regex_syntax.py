@@ -4,16 +4,14 @@ Extensions: ``\\d \\s \\w`` and their negations, ``\\b \\B \\< \\>``, ``\\n \\t 
 ``(?:...)`` and lazy repetition. There are no backreferences.
 """
 
-from __future__ import annotations
-
 import re
 import string
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from ..errors import ReplyError
 
 #: ("byte", set), ("assert", sign), ("sequence", trees), ("choice", trees) or ("repeat", tree, least, most or None)
-Tree: TypeAlias = tuple[Any, ...]
+type Tree = tuple[Any, ...]
 
 _MAX_REPEAT: Final = 255
 _MAX_DEPTH: Final = 100

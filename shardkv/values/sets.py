@@ -4,10 +4,8 @@ As in Redis it is an ``IntSet`` while all members are integers and few, a ``Pack
 are few and short, and otherwise ``Elements``, a ``hashtable``, from then on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING, ClassVar, Final, Protocol, TypeAlias
+from typing import TYPE_CHECKING, ClassVar, Final, Protocol
 
 from ..resp.numbers import integer_of
 from .buckets import Elements
@@ -18,7 +16,7 @@ from .random_picks import pick, sample
 if TYPE_CHECKING:
     from random import Random
 
-Members: TypeAlias = "IntSet | Pack | Elements[bool]"
+type Members = IntSet | Pack | Elements[bool]
 
 #: More integers than this are never an intset, regardless of the configuration.
 INTSET_MAX: Final = 1 << 28

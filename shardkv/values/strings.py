@@ -4,14 +4,12 @@ A ``bytearray`` grows and changes in place, so that a large string that is built
 It becomes ``bytes`` again when a client reads all of it (``Context.share_string``).
 """
 
-from __future__ import annotations
-
-from typing import Final, TypeAlias
+from typing import Final
 
 from ..errors import NotAnInteger
 from ..resp.numbers import parse_int
 
-StringValue: TypeAlias = bytes | int | bytearray
+type StringValue = bytes | int | bytearray
 
 #: Strings up to this many bytes are reported as ``embstr``.
 EMBEDDED_MAX: Final = 44

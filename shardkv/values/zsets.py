@@ -4,12 +4,10 @@ A small sorted set is a ``Pack`` in that order. With too many members or too lon
 Redis calls it: ``Elements`` with the scores, and an ``Order``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from math import inf, nextafter
-from typing import TYPE_CHECKING, Final, Self, TypeAlias
+from typing import TYPE_CHECKING, Final, Self
 
 from ..extensions import SharedField, is_compiled
 from .buckets import Elements
@@ -27,9 +25,9 @@ if TYPE_CHECKING:
     from ..config import Config
     from .heap import Movable
 
-Entry: TypeAlias = tuple[float, bytes]
+type Entry = tuple[float, bytes]
 #: A lexicographic bound: just before or after (True) a member. With None, before or after all members.
-Cut: TypeAlias = tuple["bytes | None", bool]
+type Cut = tuple[bytes | None, bool]
 
 #: Up to this many members with different scores are scanned for a lexicographic range.
 _SCANNED_MAX: Final = 1024

@@ -3,8 +3,6 @@
 Each table is a function that yields figures. ``figures.py`` explains how goals differ from limits.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os
@@ -43,11 +41,13 @@ TABLES: Final = {
     "replicated": "writes:replicated: the cost of a replica for SET, and full sync",
     "durable": "writes:durable: the cost of durability quorum for SET",
     "safe-writes": "CPU of SET with quorum on three shards, beside Redis 8.8 with and without WAIT",
+    "synced-writes": "requests a second with appendfsync always, beside Redis 8.8 and Valkey 9.1",
     "waitaof": "the latency of WAITAOF on an idle cluster in the production configuration",
     "deadlines": "whether a quiet node ends blocked requests, pauses and idle clients on time",
     "snapshots": "saving, loading, and client latency during BGSAVE",
     "large-data": "BGSAVE, full syncs and a restart with a gigabyte, under writes, beside Redis 8.8",
     "restarts": "a rolling restart and check --data in the production configuration with a gigabyte, under writes",
+    "history": "CPU of SET with the AOF's history; waits of a client during backup --at of a gigabyte",
     "migration": "moving a third of a gigabyte to another shard, under writes, beside Redis 8.8",
     "live-import": "importing two million keys from Redis 8.8 beside REPLICAOF; RESTORE and DUMP beside Redis",
     "short-timeout": "failovers with a node timeout of 500 ms, a gigabyte, rewrites and slow requests (ten minutes)",

@@ -3,8 +3,6 @@
 Each program in ``jobs`` runs ``JOBS`` jobs on ``PORT``, checks their results, and prints the seconds that it took.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess
@@ -129,7 +127,10 @@ def with_replicas(plan: Plan) -> Iterator[Figure]:
 
 def in_production(plan: Plan) -> Iterator[Figure]:
     """``with_replicas`` in the manual's production configuration. Redis has all of that but the quorum."""
-    with Production() as cluster, redis_like(cluster, Redis88, REPLICAS) as (redis, *its_replicas):
+    with (
+        Production(appendfsync="everysec") as cluster,
+        redis_like(cluster, Redis88, REPLICAS) as (redis, *its_replicas),
+    ):
         node, runs = cluster.primary(), []
         others = [host for host in cluster.hosts if host is not node]
         for server, port, replicas in ((node, node.endpoint, others), (redis, redis.options["tls-port"], its_replicas)):

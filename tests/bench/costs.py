@@ -4,8 +4,6 @@ The benchmark runs on the manual's production configuration, and a test runs in 
 matters, so the fastest batch counts.
 """
 
-from __future__ import annotations
-
 import gc
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -159,5 +157,5 @@ def measure(sizes: Sequence[int], cluster: Production | None = None) -> Iterator
 
 
 def figures(plan: Plan) -> Iterator[Figure]:
-    with Production() as cluster:
+    with Production(appendfsync="everysec") as cluster:
         yield from measure((SMALL, plan.size(LARGE, 30)), cluster)

@@ -4,8 +4,6 @@ A figure may have a *goal*, which the project aims at. Its *limit* is what must 
 ``reached.toml`` records if the goal is not reached yet. The limit of a measured time has a margin for noise.
 """
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -69,4 +67,4 @@ def as_markdown(table: str, figures: Sequence[Figure]) -> str:
     head = [f"--{table}", "unit", "measured", "compared with", "ratio", "goal", ""]
     rows = [head, ["---"] * len(head), *(cells(table, figure) for figure in figures)]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return "\n".join(f"| {' | '.join(map(str.ljust, row, widths))} |" for row in rows)
+    return "\n".join(f"| {' | '.join(map(str.ljust, row, widths, strict=False))} |" for row in rows)

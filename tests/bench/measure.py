@@ -1,7 +1,5 @@
 """What the tables share: runs of redis-benchmark, measuring in turns, and a server's CPU time and memory."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re
@@ -58,7 +56,7 @@ class Plan:
         return server
 
 
-SETTINGS: dict[str, OptionValue] = {"save": "", "appendonly": "no"}
+SETTINGS: dict[str, OptionValue] = {"save": "", "appendonly": "no", "appendfsync": "everysec"}
 
 
 def in_turns(rounds: int, measure: Callable[[Any], Any], *subjects: object) -> list[Any]:

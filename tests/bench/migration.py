@@ -1,7 +1,5 @@
 """Moving a third of a gigabyte of mixed data to another shard beside Redis 8.8, while a client writes to it."""
 
-from __future__ import annotations
-
 import re
 import statistics
 import time
@@ -50,7 +48,11 @@ class Cost(NamedTuple):
 def _two_shards(kind: type[Server], *, replicated: bool) -> Iterator[tuple[list[Server], list[Client]]]:
     """The first node has all slots but one. The third, if any, is the replica of the second."""
     options: dict[str, Any] = {"cluster_enabled": "yes", "save": "", "repl_diskless_sync_delay": 0}
-    options |= {"appendonly": "yes" if replicated else "no", "auto_aof_rewrite_percentage": 0}
+    options |= {
+        "appendonly": "yes" if replicated else "no",
+        "auto_aof_rewrite_percentage": 0,
+        "appendfsync": "everysec",
+    }
     with ExitStack() as stack:
         nodes = [stack.enter_context(kind(**options)) for _ in range(2 + replicated)]
         clients = [stack.enter_context(node.client(timeout=_PATIENCE)) for node in nodes]
@@ -142,7 +144,7 @@ def _write_to_endpoint(client: Client, numbers: range) -> Iterator[int]:
 
 def _in_production(megabytes: int) -> Iterator[Figure]:
     """A second shard of three nodes gets nearly all slots from ``shardkv-admin reshard``."""
-    with Production() as cluster:
+    with Production(appendfsync="everysec") as cluster:
         source, rng = cluster.primary(), Random(1)
         with cluster.at_front(timeout=_PATIENCE) as client:
             for at in range(megabytes):

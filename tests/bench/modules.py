@@ -4,8 +4,6 @@
 is measured. Each file in ``module_cases`` has a list ``CASES`` of ``Speed`` and ``Memory`` rows.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import socket
@@ -16,7 +14,7 @@ from dataclasses import dataclass
 from importlib import import_module
 from itertools import islice
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 import hiredis
 
@@ -26,7 +24,7 @@ from tests.support.wire import Word, request
 from .figures import Figure
 from .measure import Plan, cpu_seconds, resident
 
-Request: TypeAlias = Sequence[Word]
+type Request = Sequence[Word]
 
 #: Request number ``n`` is sent on connection ``n % CONNECTIONS``; only requests on one connection keep their order.
 CONNECTIONS: Final = 10

@@ -1,8 +1,6 @@
 """18 nodes in the production configuration form on one machine, take light writes, and lose one of three hosts.
 After its return, all of them are starved of CPU time for a minute."""
 
-from __future__ import annotations
-
 import os
 import signal
 import tempfile
@@ -49,7 +47,7 @@ class Writes:
                 self._clients[place] = Client(host, int(port), tls=self._cluster.context, timeout=60)
                 self._clients[place]("AUTH", self._cluster.password)
             return self._clients[place](*words)
-        except (OSError, EOFError):
+        except OSError, EOFError:
             with suppress(KeyError):
                 self._clients.pop(place).close()
             return None

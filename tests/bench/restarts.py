@@ -1,7 +1,5 @@
 """A rolling restart of the production configuration with mixed data, and ``check --data``, while a client writes."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -54,7 +52,7 @@ def _check_data(cluster: Production) -> Iterator[Figure]:
 
 def restart_all(megabytes: int) -> Iterator[Figure]:
     """Replicas come first, as the manual says. The first node is killed, the others are stopped."""
-    with Production() as cluster:
+    with Production(appendfsync="everysec") as cluster:
         rng = Random(1)
         with cluster.at_front(timeout=_PATIENCE) as client:
             for at in range(megabytes):

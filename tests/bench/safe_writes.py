@@ -4,8 +4,6 @@ Each of three shards has a node on each of three hosts, so shardkv's cluster has
 get their load in turns. No client uses pipelines, except to send WAIT together with its SET.
 """
 
-from __future__ import annotations
-
 import selectors
 import socket
 import time
@@ -27,7 +25,7 @@ CLIENTS_PER_SHARD: Final = 16
 #: Each turn has the same number of fsyncs.
 TURN_SECONDS: Final = 2
 LOW_RATE: Final = 20
-_AOF: Final = {"appendonly": "yes", "auto_aof_rewrite_percentage": "0"}
+_AOF: Final = {"appendonly": "yes", "appendfsync": "everysec", "auto_aof_rewrite_percentage": "0"}
 _QUORUM: Final = {"durability": "quorum", "min_replicas_to_write": "1"}
 _WAIT: Final = pack_request((b"WAIT", b"1", b"0"))
 

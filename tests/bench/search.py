@@ -1,9 +1,7 @@
-"""Search beside Redis Stack: CPU time of indexing and of thirteen queries, and memory.
+"""Search beside Redis Stack: CPU time of indexing and of fifteen queries, and memory.
 
 A document has 45 words of a Zipf distribution, tags, two numbers and a place; every fifth has a vector.
 """
-
-from __future__ import annotations
 
 from array import array
 from collections.abc import Iterable, Iterator
@@ -116,9 +114,29 @@ def _queries(servers: list[Server], rounds: int) -> Iterator[Figure]:
         yield figure(name, "µs", 1.0, *map(median, zip(*taken, strict=True)))
 
 
+def _articles(servers: list[Server], rounds: int) -> Iterator[Figure]:
+    """Queries whose cost is not in the matching, on 1,000 articles of 300 words."""
+    rng, words = Random(3), _words()[:5000]
+    create = ("FT.CREATE", "articles", "PREFIX", 1, "article:", "SCHEMA", "slug", "TAG", "body", "TEXT")
+    writes = [
+        ("HSET", f"article:{n}", "slug", f"slug{n}", "body", " ".join(rng.choices(words, k=300))) for n in range(1000)
+    ]
+    for server in servers:
+        load(server, [create, *writes, ("FT.SEARCH", "articles", "*")])
+    cases: list[tuple[str, float, list[Request]]] = [
+        ("one article by its tag", 2.5, [(f"@slug:{{slug{n}}}",) for n in range(1000)]),
+        ("10 articles with snippets", 3.0, [(word, "SUMMARIZE", "HIGHLIGHT") for word in words[:200]]),
+    ]
+    for name, most, searches in cases:
+        requests = [("FT.SEARCH", "articles", *search) for search in searches]
+        taken = [[microseconds(server, requests, len(requests)) for server in servers] for _ in range(rounds)]
+        yield figure(name, "µs", most, *map(median, zip(*taken, strict=True)))
+
+
 def figures(plan: Plan) -> Iterator[Figure]:
     """Measures shardkv and, if ``SHARDKV_REDIS_STACK`` is set, Redis Stack. They take turns, since the speed of a
     shared machine changes from minute to minute."""
     with both_servers() as servers:
         yield from _writes(servers, plan.size(DOCUMENTS))
         yield from _queries(servers, plan.rounds)
+        yield from _articles(servers, plan.rounds)

@@ -4,8 +4,6 @@ For ten minutes, AOF rewrites and slow requests take turns. None of them may cau
 killed.
 """
 
-from __future__ import annotations
-
 import itertools
 import time
 from collections.abc import Iterator
@@ -60,7 +58,7 @@ def _disturb(cluster: Production, seconds: float) -> Iterator[bool]:
                 return
             try:
                 yield not isinstance((cluster.primary() if words in _SLOW else rewriter).ask(*words), Refusal)
-            except (OSError, StopIteration):
+            except OSError, StopIteration:
                 yield False
             time.sleep(_SECONDS_BETWEEN)
 
@@ -70,7 +68,7 @@ def _count_failovers(cluster: Production) -> int:
 
 
 def figures(plan: Plan) -> Iterator[Figure]:
-    with Production(auto_aof_rewrite_percentage=0) as cluster:
+    with Production(appendfsync="everysec", auto_aof_rewrite_percentage=0) as cluster:
         with cluster.at_front(timeout=_PATIENCE) as client:
             for at in range(plan.size(MEGABYTES)):
                 client.pipeline(megabyte(Random(at), at))

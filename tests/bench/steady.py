@@ -4,8 +4,6 @@ For half an hour they get writes of all types to a fixed set of keys, scrapes an
 the first half. In the last third, what a node holds beyond ``used_memory`` must be small and must not grow.
 """
 
-from __future__ import annotations
-
 import time
 from base64 import b64encode
 from collections.abc import Iterator
@@ -69,7 +67,7 @@ def _write(cluster: Production, rng: Random, size: int) -> None:
 def measure(seconds: int) -> list[list[Sample]]:
     """The samples of each node."""
     rng, samples = Random(1), list[list[Sample]]()
-    with Production(cluster_node_timeout=15_000) as cluster:
+    with Production(appendfsync="everysec", cluster_node_timeout=15_000) as cluster:
         with cluster.hosts[0].client() as client:
             backlog = int(client.must("CONFIG", "GET", "repl-backlog-size")[1])
         began = time.monotonic()

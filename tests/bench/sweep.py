@@ -1,8 +1,6 @@
 """Server CPU for a request of each of 160 kinds beside redis-server, in pipelines: finds the commands that are far
 behind, which a benchmark of a few never shows."""
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -118,6 +116,11 @@ def prepare(client: Client) -> None:
 def prepare_recent(client: Client) -> None:
     """What the requests of ``RECENT`` need."""
     client.must("ARINSERT", "a", *range(5000))
+    for day in range(7):
+        client.must("PFADD", f"small{day}", *range(50 * day, 50 * day + 100))
+        client.must("PFADD", f"large{day}", *range(2500 * day, 2500 * day + 5000))
+    client.must("HSETEX", "tokens", "EX", 3600, "FIELDS", 1000, *(word for n in range(1000) for word in (f"t{n}", n)))
+    client.must("HSETEX", "user", "EX", 3600, "FIELDS", 2, "phone", "x" * 40, "laptop", "y" * 40)
     client.must("XADD", "jobs", "1-1", "f", "v")
     client.must("XGROUP", "CREATE", "jobs", "grp", 0)
     client.must("XREADGROUP", "GROUP", "grp", "c", "STREAMS", "jobs", ">")

@@ -1,7 +1,5 @@
 """How long WAITAOF takes on an idle cluster in the production configuration, as Redisson 3 sends it for each lock."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from statistics import quantiles
@@ -18,7 +16,7 @@ _REST: Final = 0.13
 
 
 def figures(plan: Plan) -> Iterator[Figure]:
-    with Production() as cluster, cluster.at_front() as client:
+    with Production(appendfsync="everysec") as cluster, cluster.at_front() as client:
         for replicas in (0, 2):
             times = []
             for _ in range(plan.size(100, 3)):

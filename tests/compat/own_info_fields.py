@@ -1,7 +1,5 @@
 """The fields of INFO that only shardkv has."""
 
-from __future__ import annotations
-
 from typing import Final
 
 #: Fields of ours that 7.0 does not have, and where they come from.
@@ -12,6 +10,10 @@ OURS: Final = {
     "shardkv_not_ready": "why the node does not answer as its role requires",
     "shardkv_not_ready_code": "the same for programs",
     "shardkv_not_ready_nodes": "the nodes that this reason is about",
+    "shardkv_persistence": "what a crash of this node can lose",
+    "shardkv_history_since": "the first second to which this node's data can be brought back",
+    "shardkv_no_quorum_because": "why a cluster node has durability local",
+    "shardkv_no_quorum_code": "the same for programs",
     "cluster_lateness_ms": "how late a cluster node's timers are",
     "cluster_dropped_messages": "the published messages that could not be sent to a node",
     "python_version": "what runs us",

@@ -1,11 +1,9 @@
 """Data of every type, for the comparisons of snapshots."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import Any
 
-Do: TypeAlias = Callable[..., Any]
+type Do = Callable[..., Any]
 
 
 FAR = 9_999_999_999_999  # Unix milliseconds

@@ -4,15 +4,13 @@ What 7.2 changed is compared with Valkey: the denial messages, and that the comm
 (7.0 rewrites them). Only Redis reports ``sanitize-payload``; only Valkey has databases in its rules.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from hashlib import sha256
 from random import Random
 from typing import Any, Final
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from shardkv.commands import TABLE
@@ -23,6 +21,7 @@ from tests.support.oracle import Redis, Valkey
 from tests.support.processes import Server
 from tests.support.wire_replies import NULL_ARRAY, Refusal
 
+_SECOND_PARENTHESIS: Final = "a second parenthesis does not start a selector anew"
 HASH: Final = sha256(b"pw").hexdigest()
 _NAMED: Final = """
     get set del mget mset lpush blpop zadd sort eval select ping client config|get config|set config client|list
@@ -150,6 +149,11 @@ def _user(reply: Any, valkey: bool, sanitized: bool) -> Any:
     return told
 
 
+def _opens_twice(words: Sequence[str]) -> bool:
+    """Whether two of these words open a parenthesis that they do not close."""
+    return sum(word.startswith("(") and not word.endswith(")") for word in words) > 1
+
+
 def differences(server: Server, seed: int) -> Iterator[str]:
     """The differences between the server and us for a user with random rules."""
     rng = Random(seed)
@@ -159,6 +163,8 @@ def differences(server: Server, seed: int) -> Iterator[str]:
         theirs.must("ACL", "DELUSER", "u")
         for _ in range(rng.choice((1, 2, 3))):
             words = ("ACL", "SETUSER", "u", *(rule(rng) for _ in range(rng.choice((1, 2, 3, 5)))))
+            if _opens_twice(words) and not (valkey or holds(_SECOND_PARENTHESIS, server)):
+                continue
             expected, got = theirs(*words), decode(ours.raw(*words))
             if expected != got:
                 yield f"{words}\n    ours   {got!r}\n    theirs {expected!r}"
@@ -177,6 +183,7 @@ def differences(server: Server, seed: int) -> Iterator[str]:
 
 
 @given(seed=st.integers(0, 1 << 32))
+@example(seed=10909990)  # It opens two parentheses.
 def test_random_users_are_those_of_redis(redis_process: Redis, seed: int) -> None:
     assert list(differences(redis_process, seed)) == []
 

@@ -3,8 +3,6 @@
 ``commands-7.0.tsv`` is the recorded reference; ``commands-later.tsv`` lists later additions.
 """
 
-from __future__ import annotations
-
 import csv
 from pathlib import Path
 from typing import Final
@@ -214,6 +212,7 @@ def test_commands_that_redis_7_0_has_not_came_with_a_later_version() -> None:
         "cluster|share",  # nor options and users that belong to a cluster
         "cluster|shared",
         "cluster|unshare",
+        "cluster|mark-backup",  # nor a record of the last backup
         "cluster|giveup",  # nor a ban without an end
         "cluster|resync",  # nor a command that forces a full sync
         "himport|help",  # every container has one here

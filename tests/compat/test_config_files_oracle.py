@@ -1,14 +1,13 @@
 """The options of Redis 8.8 and Valkey 9.1 are accepted, and the files that these servers write start a node."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest
 
 from shardkv.config.conffile import words_of
-from shardkv.config.quoting import quote, to_text
+from shardkv.config.quoting import quote
 from shardkv.engine.modules.tables import load_config
+from shardkv.utf8 import to_text
 from tests.support.oracle import SETTINGS, Redis88, Valkey
 from tests.support.processes import Node, Server
 

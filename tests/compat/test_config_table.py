@@ -1,7 +1,5 @@
 """The table of options against redis-server 7.0's: names, aliases, defaults, mutability, bounds."""
 
-from __future__ import annotations
-
 import csv
 from pathlib import Path
 
@@ -85,6 +83,7 @@ LATER = {
     "cluster-auth-secret-file": "shardkv",
     "cluster-busy-timeout": "shardkv",
     "cluster-replaced-data-ttl": "shardkv",
+    "aof-history-ttl": "shardkv",
     "cluster-replicas": "shardkv",
     "cluster-host-change": "shardkv",
     "cluster-seeds": "shardkv",

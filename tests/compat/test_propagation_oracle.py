@@ -1,7 +1,5 @@
 """Compares our replication stream with redis-server's AOF for random command sequences."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from dataclasses import replace
@@ -107,7 +105,7 @@ def _same_id(ours: bytes, theirs: bytes) -> bool:
 def _same(ours: Words, theirs: Words) -> bool:
     if [word.upper() for word in ours[:1]] == [b"SREM"] == [word.upper() for word in theirs[:1]]:
         return ours[1] == theirs[1] and len(ours) == len(theirs)  # SPOP's choice
-    return len(ours) == len(theirs) and all(map(_same_word, ours, theirs))
+    return len(ours) == len(theirs) and all(map(_same_word, ours, theirs, strict=False))
 
 
 def _plain(stream: Sequence[Words]) -> list[Words]:

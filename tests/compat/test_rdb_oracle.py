@@ -1,7 +1,5 @@
 """Payloads and files beside redis-server and valkey-server: what one writes the other reads, with equal digests."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Iterator
@@ -15,14 +13,15 @@ from shardkv.config import Config
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.slots import SLOT_COUNT
 from shardkv.persist.rdb.loader import RdbLoader
-from shardkv.persist.rdb.payload import sealed
+from shardkv.persist.rdb.packing import Packing
+from shardkv.persist.rdb.payload import dump_packed, sealed
 from shardkv.persist.rdb.writer import Snapshot
 from tests.compat.machine.consumers import NEW_FIELDS
 from tests.compat.rdb_content import FAR, SCORED, fill
 from tests.compat.versions import holds
 from tests.support.differential import differences
 from tests.support.engine_client import BEGIN, EngineClient
-from tests.support.oracle import SETTINGS, Redis, Valkey
+from tests.support.oracle import SETTINGS, Redis, Redis88, Valkey
 from tests.support.processes import Server
 
 
@@ -252,6 +251,29 @@ def test_elements_that_servers_disagree_on_are_written_so_that_all_read_them(ora
                 client.must("RESTORE", key, 0, payload_of(kv, key))
                 kv("RESTORE", "back", 0, client.must("DUMP", key), "REPLACE")
                 assert kv("DEBUG", "DIGEST-VALUE", "back") == kv("DEBUG", "DIGEST-VALUE", key) == digests(client, key)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("length", [16_378, 2_097_146])
+def test_a_stream_with_such_an_element_is_read_or_refused(length: int, valkey: Valkey) -> None:
+    kv, word = an_engine(), b"q" * length
+    for entry in (("f", "a"), ("f", word), (word, "b"), ("f", "c")):
+        kv("XADD", "s", "*", *entry)
+    stream, entries = kv.engine.keys.databases.open(0).get(b"s"), kv.raw("XRANGE", "s", "-", "+")
+
+    def restores(server: Server, payload: bytes) -> bool:
+        with server.client() as client:
+            if client("RESTORE", "s", 0, payload, "REPLACE") != "OK":
+                return False
+            assert len(client.must("XRANGE", "s", "-", "+")) == len(client.must("XREVRANGE", "s", "+", "-")) == 4
+            kv("RESTORE", "back", 0, client.must("DUMP", "s"), "REPLACE")
+        return kv.raw("XRANGE", "back", "-", "+") == entries
+
+    with Redis88() as newest, Redis() as oldest:
+        assert restores(newest, payload_of(kv, b"s"))
+        assert not restores(oldest, payload_of(kv, b"s"))
+        assert restores(oldest, dump_packed(stream, Packing.of(Config(), long_back_lengths=True)))
+    assert restores(valkey, dump_packed(stream, Packing.of(Config(), valkey=True)))
 
 
 def test_redis_check_rdb_finds_our_files_sound(tmp_path: Path) -> None:

@@ -1,13 +1,11 @@
 """Scripts beside redis-server: values both ways, errors raised, caught and returned, commands of every kind; the bytes
 of the replies are compared, in RESP2 and RESP3."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 import pytest
 from hypothesis import given
@@ -79,7 +77,7 @@ def test_errors_of_scripts_are_counted_as_by_redis(oracle: Redis) -> None:
 
 # ---- values, drawn
 
-Sides: TypeAlias = list[tuple[EngineClient, Client, Redis]]
+type Sides = list[tuple[EngineClient, Client, Redis]]
 
 
 @pytest.fixture(scope="module")

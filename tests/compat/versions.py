@@ -4,8 +4,6 @@ A change is listed under the first version in which it was observed. ``CHANGES``
 ``BEFORE`` to older ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Final
 
@@ -115,6 +113,7 @@ BEFORE: Final[Mapping[Version, tuple[Difference, ...]]] = {(8, 0): OLDER, (8, 8)
 FACTS: Final[Mapping[str, Version]] = {
     "ACL LOG has ids and times": (7, 2),
     "users are said to sanitize payloads": (8, 0),
+    "a second parenthesis does not start a selector anew": (8, 0),
     "digests have scores in few digits": (8, 0),
     "SLOWLOG has waits in vain": (8, 0),
     "a wait that ends with an error is counted as a call": (8, 0),

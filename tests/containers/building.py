@@ -1,10 +1,8 @@
 """Builds what the tests run: the images, a host for systemd, and the programs of Kubernetes and Compose.
 
-No registry is used. The base image is Debian with its own Python 3.13, made to resemble ``python:3.13-slim``: it has
-no compiler and no bytecode.
+No registry is used. The base image is Debian with conda-forge's Python 3.14, made to resemble ``python:3.14-slim``: it
+has no compiler and no bytecode.
 """
-
-from __future__ import annotations
 
 import re
 import shutil
@@ -15,16 +13,16 @@ from typing import Final
 from tests.support import conda_packages
 from tests.support.manual import blocks
 
-from .tools import EXAMPLES, PLAIN_ENVIRONMENT, ROOT, attempt, run, work_folder
+from .tools import EXAMPLES, PLAIN_ENVIRONMENT, PYTHON, PYTHON_HOME, ROOT, attempt, run, work_folder
 
-BASE: Final = "localhost/base:3.13"
+BASE: Final = f"localhost/base:{PYTHON}"
 IMAGE: Final = "localhost/shardkv:latest"
 SLIM_IMAGE: Final = "localhost/shardkv:slim"
 KUBERNETES: Final = ("etcd", "kubernetes-server=1.34.3", "kubernetes-client=1.34.3")
 COMPOSE: Final = "podman-compose==1.5.0"
 
 _RELEASE: Final = "trixie"
-_PACKAGES: Final = "ca-certificates,netbase,tzdata,python3,python3-venv,libpython3-dev"
+_PACKAGES: Final = "ca-certificates,netbase,tzdata"
 _CERTIFICATES: Final = Path("/etc/ssl/certs/ca-certificates.crt")
 _SOURCES: Final = ("pyproject.toml", "hatch_build.py", "README.md", "LICENSE", "shardkv", "nodes", "cli", "examples")
 _HOUR: Final = 3600
@@ -38,10 +36,11 @@ def build_all() -> None:
 
 
 def _debian() -> None:
-    """Installing Debian into a folder."""
+    """Installing Debian and Python into a folder."""
     debian, new = work_folder() / "debian", work_folder() / "scratch/debian"
     if not debian.exists():
         run("mmdebstrap", "--mode=root", "--variant=minbase", f"--include={_PACKAGES}", _RELEASE, new, timeout=_HOUR)
+        run("cp", "-a", conda_packages.install(f"python={PYTHON}"), new / PYTHON_HOME)
         new.rename(debian)
     shutil.copyfile(_CERTIFICATES, debian / _CERTIFICATES.relative_to("/"))  # a mirror may have its own authority
     (debian / "etc/pip.conf").write_text(f"[global]\ncert = {_CERTIFICATES}\n")
@@ -58,7 +57,7 @@ def _base_image() -> None:
     container = run("buildah", "from", "scratch")
     root = Path(run("buildah", "mount", container))
     run("cp", "-a", f"{work_folder()}/debian/.", root)
-    run("find", root / "usr", "-name", "*.pyc", "-delete")
+    run("find", root / PYTHON_HOME, "-name", "*.pyc", "-delete")
     run("buildah", "config", "--env", PLAIN_ENVIRONMENT[-1], container)
     run("buildah", "commit", "--format", "docker", "--rm", container, BASE, timeout=_HOUR)
 

@@ -1,7 +1,5 @@
 """The image under podman does what docs/containers.md says."""
 
-from __future__ import annotations
-
 import os
 import time
 from pathlib import Path
@@ -24,7 +22,8 @@ class Container:
 
     def __init__(self, *words: object) -> None:
         self.port = free_port()
-        self.id = run("podman", "run", "--detach", "--publish", f"127.0.0.1:{self.port}:6379", *words)
+        published = ("--publish", f"127.0.0.1:{self.port}:6379", "--env", "ALLOW_EMPTY_PASSWORD=yes")
+        self.id = run("podman", "run", "--detach", *published, *words)
         wait_for(lambda: "Ready to accept" in self.log or self.inspect("Running") != "true", PATIENCE, "a start")
         assert "Ready to accept" in self.log, self.log
 
@@ -64,6 +63,11 @@ def test_the_data_outlive_their_container_in_a_folder_that_root_has_made(image: 
         assert "cannot write" not in container.log
         assert container.stop() == 0
     assert (tmp_path / "dump.rdb").stat().st_uid == 999
+
+
+def test_a_node_without_a_password_refuses_clients_outside_its_container() -> None:
+    with Container("--env", "ALLOW_EMPTY_PASSWORD=", IMAGE).client() as client:
+        assert client.read().code == "DENIED"
 
 
 def test_only_the_full_image_has_the_tools_of_redis() -> None:

@@ -1,7 +1,5 @@
 """The units under systemd do what docs/containers.md, docs/deploying.md and docs/upgrading.md say."""
 
-from __future__ import annotations
-
 import re
 import ssl
 import threading
@@ -17,17 +15,19 @@ import pytest
 
 from tests.containers.hosts import UNIT, Host
 from tests.containers.tools import PATIENCE
+from tests.support import production
 from tests.support.certificates import Authority
 from tests.support.launched import CREATE_THREE_SHARDS, INSTALL
 from tests.support.manual import blocks
 from tests.support.namespaces import Network
 from tests.support.processes import wait_for
-from tests.support.production import APP, CREATE, HEADING, PAGE
+from tests.support.production import APP, CREATE
 from tests.support.wire import Client
 
 SIDES: Final = ("left", "right", "third")
 #: A million values of this size make a gigabyte.
 VALUE: Final = Random(0).randbytes(540).hex()
+PASSWORD: Final = "first-password"
 LONGEST_WAIT: Final = 0.5
 INSTALL_FILES: Final = "install -m 600 -o shardkv /srv/files/* /etc/shardkv"
 
@@ -45,11 +45,12 @@ def test_the_manual_installs_a_node_that_outlives_restarts_a_crash_and_a_reboot(
 
     def ask(*words: object) -> object:
         with Client(host.address, 7000) as client:
-            client.must("AUTH", "change-me")
+            client.must("AUTH", PASSWORD)
             return client(*words)
 
     with host.booted():
-        host.install("sed -i '/^cluster-enabled/d; /^durability/d; /^min-replicas/d' /etc/shardkv/7000.conf")
+        edits = f"/^cluster-/d; /^min-replicas/d; s/change-me/{PASSWORD}/"
+        host.install(f"sed -i '{edits}' /etc/shardkv/7000.conf")
         assert ask("INCR", "starts") == 1
         assert b"shardkv_data_plane:compiled" in ask("INFO", "server")
         assert "Read-only file system" in ask("CONFIG", "REWRITE").text
@@ -129,7 +130,7 @@ def copy_production_files(host: Host, configuration: str, authority: Authority) 
     """Put the production configuration and the certificates where ``INSTALL_FILES`` finds them."""
     files = host.root / "srv/files"
     files.mkdir()
-    (files / configuration).write_text(blocks(PAGE, "ini", HEADING)[0])
+    (files / configuration).write_text(production.configuration("/etc/shardkv", PASSWORD))
     (files / "ca.crt").write_bytes(authority.file.read_bytes())
     for name in ("node", "client"):
         for suffix, file in zip(("crt", "key"), authority.issue(name), strict=True):
@@ -143,7 +144,7 @@ def test_three_hosts_with_a_gigabyte_restart_in_turn_under_writes(network: Netwo
     hosts = [Host(network, side, tmp_path) for side in SIDES]
     commands = re.sub(
         r"10\.0\.0\.(\d)", lambda found: hosts[int(found[1]) - 1].address, CREATE.partition("redis-cli")[0]
-    )
+    ).replace("change-me", PASSWORD)
     *settings, create, add_user, check = commands.splitlines()
 
     def admin(command: str) -> str:
@@ -155,7 +156,7 @@ def test_three_hosts_with_a_gigabyte_restart_in_turn_under_writes(network: Netwo
         return client
 
     def is_primary(host: Host) -> bool:
-        with connect(host, 7000, "change-me") as client:
+        with connect(host, 7000, PASSWORD) as client:
             return bool(client.must("ROLE")[0] == b"master")
 
     with ExitStack() as stack:
@@ -211,7 +212,7 @@ def test_three_launchers_keep_every_write_through_restarts_a_crash_and_a_reboot(
     commands = CREATE_THREE_SHARDS.replace("10.0.0.{1,2,3}", "{" + ",".join(addresses) + "}").replace(
         "10.0.0.1", addresses[0]
     )
-    *settings, create, add_user, loop, _ = commands.splitlines()
+    *settings, create, add_user, loop, _ = commands.replace("change-me", PASSWORD).splitlines()
     check = loop.removeprefix("until ").partition(";")[0]
     install = [
         "cd /source",

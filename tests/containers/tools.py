@@ -1,7 +1,5 @@
 """The folder of a run of ``make containers``, and how its tests call programs."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path
@@ -11,8 +9,12 @@ ROOT: Final = Path(__file__).parents[2]
 EXAMPLES: Final = ROOT / "examples"
 #: The variable that names the folder. It is set only inside the sandbox.
 FOLDER_VARIABLE: Final = "SHARDKV_CONTAINERS"
+PYTHON: Final = "3.14"
+#: Where the base image and the hosts have Python.
+PYTHON_HOME: Final = f"opt/python{PYTHON}"
+_PATH: Final = f"/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/{PYTHON_HOME}/bin"
 #: The environment of a program that runs in another root folder.
-PLAIN_ENVIRONMENT: Final = ("env", "-i", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
+PLAIN_ENVIRONMENT: Final = ("env", "-i", f"PATH={_PATH}")
 #: Seconds to wait for something that a busy machine delays.
 PATIENCE: Final = 240
 

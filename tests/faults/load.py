@@ -4,8 +4,6 @@ A writer sets a new key each time and never the same twice, so what is missing a
 the slot by then.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import ExitStack
 from functools import partial
@@ -49,7 +47,7 @@ class Shard(Writer):
     def _set(self, client: RedisCluster, numbers: range) -> Iterable[int]:
         try:
             client.set(self.key(numbers[0]), numbers[0])
-        except (RedisError, RedisClusterException, OSError):
+        except RedisError, RedisClusterException, OSError:
             return ()  # the client recovers by itself
         except (IndexError, KeyError, AttributeError) as error:
             raise ConnectionError("redis-py's table of nodes is empty") from error

@@ -4,8 +4,6 @@ A node that is killed, frozen or cut off need not answer, and a test may have ch
 must have all metrics. Nodes whose system calls fail by a plan are left out, because a scrape would use up the failures.
 """
 
-from __future__ import annotations
-
 import atexit
 import os
 import sys
@@ -78,7 +76,7 @@ class Scraping(ExitStack):
                 connection.request("GET", "/metrics", headers=login)
                 with connection.getresponse() as answer:
                     body = answer.read()
-        except (OSError, HTTPException):
+        except OSError, HTTPException:
             return
         if answer.status == 200 and body.endswith(b"\nredis_exporter_last_scrape_error 0.0\n"):
             self.scrapes += 1

@@ -5,8 +5,6 @@ pause of a client that follows redirections at once. redis-py writes too, but it
 The run fails if a write or a key is lost, if a command fails, if ``check`` warns of a host, or if a pause is too long.
 """
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import json
@@ -56,7 +54,7 @@ class Probe:
             if self._place not in self._links:
                 self._links[self._place] = self._cluster.connect(self._place, *APP, timeout=1)
             reply = self._links[self._place].raw("RPUSH", self._key, numbers[0])
-        except (OSError, AssertionError):
+        except OSError, AssertionError:
             if link := self._links.pop(self._place, None):
                 link.close()
             hosts = list(self._cluster.hosts)

@@ -1,7 +1,5 @@
 """Slot migrations during other faults, key by key or atomic."""
 
-from __future__ import annotations
-
 import random
 import re
 import subprocess
@@ -45,7 +43,7 @@ def move_slot(servers: Sequence[Server], tag: str, rng: random.Random, *, whole:
                 _ask(client, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", target)
                 return
         _key_by_key(owners, slot, source, target)
-    except (OSError, Abandoned, StopIteration, IndexError, KeyError):
+    except OSError, Abandoned, StopIteration, IndexError, KeyError:
         pass
 
 

@@ -1,7 +1,5 @@
 """What a node does by itself must not make its event loop wait for a disk, a name server or the log."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal
@@ -28,9 +26,10 @@ SLOW: Final = ("fsync", "unlink", "replace", "write", "file.write", "file.read",
 #: The slow calls that the event loop may still make, with the reasons. docs/reliability.md lists them for users.
 ALLOWED: Final = {
     r"write in (clients\.reactor\.|.*AofWriter\._write)": "The guarantees rest on the append to the AOF.",
-    r"fsync in .*AofWriter\._sync_and_wait": "An incremental file must be whole on disk before the next one begins.",
+    r"write in \S*Scheduler\.call_early:": "Between two jobs, a compiled round makes that append. It has no frame.",
+    r"fsync in .*AofSyncer\._run_here": "An incremental file must be whole on disk before the next one begins.",
     r"(write|fsync|replace) in .*write_atomically": "The manifest must name the next file before that gets a write.",
-    r"file.read in \S*AofFolder\.read": "The manifest has a few lines.",
+    r"file.read in disk\.found_files\.": "The manifest, the record and the ends of a snapshot are a few kilobytes.",
     r"write in .*Intake\.take": "A replica puts its primary's snapshot into the kernel's cache.",
     r"file.read in .*(Intake\._load|\._send_content)": "A snapshot that was just written is read in small steps.",
     r"file.read in (platforms|process\.process)\.": "The files of /proc are in memory.",

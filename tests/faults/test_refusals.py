@@ -1,8 +1,6 @@
 """Any system call may fail with any documented error. The node survives with its data, logs the reason once, completes
 the work when it can, and leaves no partial file."""
 
-from __future__ import annotations
-
 import errno
 import os
 import re
@@ -141,7 +139,7 @@ def scrape(node: Node, client: Client) -> bool:
     try:
         connection.request("GET", "/metrics")
         return bool(connection.getresponse().status == 200)
-    except (OSError, HTTPException):
+    except OSError, HTTPException:
         return False
     finally:
         connection.close()

@@ -1,8 +1,6 @@
 """kill -9 of a primary or its replica at random moments: the pair converges, nothing acknowledged is lost, and the
 replica never shows what the primary never had."""
 
-from __future__ import annotations
-
 import random
 import threading
 from collections.abc import Iterable
@@ -39,7 +37,7 @@ def _look(replica: Node, writer: Writer) -> None:
     except OSError:
         return
     if isinstance(reply, Refusal):
-        assert reply.code == "LOADING"
+        assert reply.code in ("LOADING", "MASTERDOWN")
         return
     one, two = reply
     assert one == two

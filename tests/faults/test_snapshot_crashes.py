@@ -1,7 +1,5 @@
 """A node that dies while saving leaves a complete file, at least as new as the last acknowledged save."""
 
-from __future__ import annotations
-
 import random
 import resource
 import sys
@@ -202,5 +200,5 @@ def alive(pid: int) -> bool:
     """Whether there is such a process, and it has not ended."""
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    except (ProcessLookupError, FileNotFoundError):
+    except ProcessLookupError, FileNotFoundError:
         return False

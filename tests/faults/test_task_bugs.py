@@ -1,7 +1,5 @@
 """A bug in a task that is not vital leaves no client waiting, and the node then serves that task's feature again."""
 
-from __future__ import annotations
-
 import ast
 import re
 from contextlib import ExitStack, suppress
@@ -11,6 +9,7 @@ from urllib.request import ProxyHandler, build_opener
 import pytest
 
 from shardkv.cluster.clients.front import FRONT_SLOT
+from tests.released.released import V0_11
 from tests.repository.sources import modules
 from tests.support.any_cluster import ask
 from tests.support.name_server import NameServer
@@ -24,8 +23,6 @@ pytestmark = [pytest.mark.wire, pytest.mark.extended]
 OPTIONS = {"cluster_enabled": "yes", "save": "", "cluster_announce_ip": "kv.test", "cluster_proxy": "yes"}
 #: The first node owns the slot of "b", and the second that of "a".
 SLOT_OF_B = 3300
-#: With compiled modules, a thread does the work of this task.
-RELAYING = {"Relaying requests"}
 
 
 def side_tasks():
@@ -70,6 +67,15 @@ def change_front(old, new):
     soon(lambda: b"endpoint_front:1" not in ask(old, "INFO", "cluster"))
 
 
+def meet_outdated_nodes(node):
+    """Each of them is refused once."""
+    for _ in range(2):
+        with V0_11(cluster_enabled="yes", save="") as old:
+            ask(old, "CLUSTER", "MEET", node.host, node.port)
+            soon(lambda old=old: f"(bus port {old.port + 10000})" in node.log)
+    soon(lambda: "Running again: Refusing an outdated node" in node.log)
+
+
 def use_debugger(node):
     with node.client() as client:
         client.must("SCRIPT", "DEBUG", "YES")
@@ -97,6 +103,14 @@ def use_migrate(source, target):
     ask(source, "SET", "b", "moved")
     soon(lambda: ask(source, "MIGRATE", "kv.test", target.port, "b", 0, 10_000, "COPY", "REPLACE") == "OK")
     assert ask(target, "GET", "b") == b"moved"
+
+
+def abandon_import(source, target):
+    ask(target, "CLUSTER", "SETSLOT", SLOT_OF_B, "IMPORTING", ask(source, "CLUSTER", "MYID"))
+    if not ask(target, "CLUSTER", "COUNTKEYSINSLOT", SLOT_OF_B) and "Checking an abandoned import" not in target.log:
+        ask(source, "MIGRATE", target.host, target.port, "b", 0, 10_000, "COPY", "REPLACE")
+    ask(target, "CLUSTER", "SETSLOT", SLOT_OF_B, "STABLE")
+    return not ask(target, "CLUSTER", "COUNTKEYSINSLOT", SLOT_OF_B)
 
 
 def use_periodic_jobs(node):
@@ -136,6 +150,7 @@ def test_each_side_task_fails_and_its_feature_works_again(tmp_path, monkeypatch,
         for node in 3 * nodes:
             soon(partial(use_endpoint, node))
         soon(lambda: use_debugger(one) and "Running again: Waiting for a debugger" in one.log)
+        meet_outdated_nodes(one)
         use_messages(one, two)
         use_migrate(one, standalone)
         use_periodic_jobs(one)
@@ -144,6 +159,7 @@ def test_each_side_task_fails_and_its_feature_works_again(tmp_path, monkeypatch,
                 client("CONFIG", "SET", "maxmemory-samples", number)
             soon(lambda number=number: ask(two, "CONFIG", "GET", "maxmemory-samples")[1] == b"%d" % number)
             soon(lambda: "Running again: Repeating options" in one.log + two.log)
+        soon(partial(abandon_import, one, two))
         ask(two, "CLUSTER", "MIGRATION", "IMPORT", SLOT_OF_B, SLOT_OF_B)
         soon(lambda: ask(two, "CLUSTER", "COUNTKEYSINSLOT", SLOT_OF_B))
         soon(lambda: ask(one, "GET", "b") and not ask(one, "CLUSTER", "COUNTKEYSINSLOT", SLOT_OF_B))
@@ -154,6 +170,6 @@ def test_each_side_task_fails_and_its_feature_works_again(tmp_path, monkeypatch,
         soon(lambda: "No address for seed.test" in one.log and "Running again: Looking up a seed" in one.log)
 
         log = one.log + two.log
-        expected = side_tasks() - (set() if is_pure else RELAYING)
+        expected = side_tasks()
         assert set(re.findall(r"# (.*) failed:\n", log)) == set(re.findall(r"Running again: (.*)\.", log)) == expected
         assert not one.ended

@@ -3,8 +3,6 @@
 ``SEED=n`` chooses the transfers and the victims; the timing is the machine's.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 from collections import Counter
@@ -57,7 +55,7 @@ class Bank:
                         self._transfer(client, *dice.sample(ACCOUNTS, 2), f"count:{number}", dice.random() < 0.3)
                         self.unknown[number] -= 1
                         self.acknowledged[number] += 1
-                except (redis.ConnectionError, redis.TimeoutError):
+                except redis.ConnectionError, redis.TimeoutError:
                     self.over.wait(0.05)
                 except redis.RedisError as error:
                     self.errors[str(error)] += 1

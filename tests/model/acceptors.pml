@@ -8,7 +8,7 @@
    Meanwhile the voter list changes three times. Each digit of IDS is a set of voters, as bits, and each digit of KINDS
    says who the acceptors are then. One node makes these changes. The election among competing ones is left out.
 
-   -DWITHOUT=n removes rule n. With -DOLD=t, the leader of term t runs a version before 0.9.0, which counts all nodes.
+   -DWITHOUT=n removes rule 1 or 2. KINDS that skip SWITCHING break rule 3.
    With -DFORCE=1, an operator may replace the voters without their consent. -DLEASES=1 checks the lease, and
    -DLEASES=0 the set. With -DFORGETS=1, CLUSTER RESET SOFT lets a voter keep its records, but not its voter list. */
 
@@ -36,17 +36,16 @@ byte kept, kept_list;                  /* the lease that the leader still has fr
 byte read, gathered, written;          /* the nodes that have told their records, their sum, and who has stored that */
 
 #define ENOUGH(set, v)  (MOST(set, voters[v]) && (kind[v] == VOTERS || MOST(set, NODES)))
-#define COUNTS(set, t)  (OLD == t -> MOST(set, NODES) : ENOUGH(set, leaders_list[t]))
-#define MAY_ASK(t)      (OLD != t || kind[list[i]] == ALL_NODES || !RULE(3))
+#define COUNTS(set, t)  ENOUGH(set, leaders_list[t])
 #define IS_COPIED(next) (kind[newest] == ALL_NODES || !RULE(2) || \
                          ((next == VOTERS -> ENOUGH(read, newest) : MOST(read, voters[newest])) && \
-                          (next == ALL_NODES -> ENOUGH(written, newest) : MOST(written, voters[newest]))))
+                          MOST(written, voters[newest])))
 
 /* A request and its answer both carry the sender's list. */
 inline exchange_lists(t) {
   if
-  :: OLD != t && list[i] < leaders_list[t] -> list[i] = leaders_list[t]
-  :: OLD != t && list[i] > leaders_list[t] ->
+  :: list[i] < leaders_list[t] -> list[i] = leaders_list[t]
+  :: list[i] > leaders_list[t] ->
      if :: !t && COUNTS(held, 0) -> kept = held; kept_list = leaders_list[0] :: else fi;
      leaders_list[t] = list[i];
      if :: RULE(1) -> agreed[t] = 0; held = (t -> held : 0) :: else fi
@@ -65,14 +64,14 @@ inline count(t) { agreed[t] = agreed[t] | BIT(i); decided[t] = decided[t] || COU
 proctype node(byte i) {
 end:
   do
-  :: d_step { !(record[i] & ACCEPTED) && MAY_ASK(0) && LEASES ->
+  :: d_step { !(record[i] & ACCEPTED) && LEASES ->
        exchange_lists(0); promised = promised | BIT(i); held = held | BIT(i);
        if :: COUNTS(held, 0) -> forget_kept() :: else fi }
   :: d_step { held = held & ~BIT(i); kept = kept & ~BIT(i); if :: !ENOUGH(kept, kept_list) -> forget_kept() :: else fi }
   :: d_step { !((held | kept) & BIT(i)) -> promised = promised & ~BIT(i) }
-  :: d_step { !(record[i] & ACCEPTED) && MAY_ASK(0) && !LEASES ->
+  :: d_step { !(record[i] & ACCEPTED) && !LEASES ->
        exchange_lists(0); record[i] = record[i] | DROPPED; count(0) }
-  :: d_step { !(record[i] & DROPPED) && !(promised & BIT(i)) && MAY_ASK(1) ->
+  :: d_step { !(record[i] & DROPPED) && !(promised & BIT(i)) ->
        exchange_lists(1); record[i] = record[i] | ACCEPTED; count(1) }
   :: d_step { list[i] = newest }
   :: d_step { FORGETS -> list[i] = 0 }

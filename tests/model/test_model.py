@@ -1,7 +1,5 @@
 """Checks the models exhaustively with spin. ``make model`` runs these tests, and prints the numbers of states."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess
@@ -112,30 +110,25 @@ CHANGES = {
     "replacing two of three": {"IDS": 7326, "KINDS": 3333},
     "after an upgrade": {"IDS": 1322, "KINDS": 1123},
     "after an upgrade, with another voter": {"IDS": 1132, "KINDS": 1233},
-    "in a rollback": {"IDS": 1322, "KINDS": 3221},
-    "in a rollback, with another voter": {"IDS": 1132, "KINDS": 3211},
 }
 
 
 def check_acceptors(spin, folder, change, **bounds):
-    defaults = {"WITHOUT": 0, "OLD": 2, "FORCE": 0, "FORGETS": 0}
+    defaults = {"WITHOUT": 0, "FORCE": 0, "FORGETS": 0}
     return verify(spin, folder, "acceptors.pml", defaults | CHANGES[change] | bounds)
 
 
 @pytest.mark.parametrize("leases", [0, 1])
+@pytest.mark.parametrize("change", CHANGES)
+def test_the_acceptors_may_change(spin, tmp_path, change, leases):
+    assert_holds(check_acceptors(spin, tmp_path, change, LEASES=leases), change)
+
+
 @pytest.mark.parametrize(
-    ("change", "old"),
-    [(each, 2) for each in CHANGES] + [(each, old) for each in ("after an upgrade", "in a rollback") for old in (0, 1)],
+    "bounds", [{"WITHOUT": 1}, {"WITHOUT": 2}, {"IDS": 1322, "KINDS": 1133}, {"FORCE": 1}], ids=str
 )
-def test_the_acceptors_may_change(spin, tmp_path, change, old, leases):
-    assert_holds(check_acceptors(spin, tmp_path, change, LEASES=leases, OLD=old), change)
-
-
-@pytest.mark.parametrize("bounds", [{"WITHOUT": 1}, {"WITHOUT": 2}, {"WITHOUT": 3, "OLD": 1}, {"FORCE": 1}], ids=str)
 def test_a_change_of_acceptors_needs_each_rule_and_the_consent_of_the_voters(spin, tmp_path, bounds):
-    assert "assertion violated" in check_acceptors(
-        spin, tmp_path, "in a rollback" if "OLD" in bounds else "replacing the only voter", LEASES=0, **bounds
-    )
+    assert "assertion violated" in check_acceptors(spin, tmp_path, "replacing the only voter", LEASES=0, **bounds)
 
 
 def test_a_voter_must_keep_its_voter_list_for_as_long_as_its_id(spin, tmp_path):

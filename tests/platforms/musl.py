@@ -3,24 +3,26 @@
 It lacks ``ssl`` and ``ctypes``, which trio imports, so it runs an engine in process but no node.
 """
 
-from __future__ import annotations
-
 import re
 import tempfile
 from pathlib import Path
 from typing import Final
 
 from tests.support.debian_packages import Apt, run
-from tests.support.redis_tools import RELEASE
 
 from .downloads import debian, once, requirements, wheels
 
-PYTHON: Final = "3.11"
+PYTHON: Final = "3.14"
+#: The first release of Debian that has this Python.
+_PYTHON_RELEASE: Final = "forky"
 _TRIPLE: Final = "x86_64-linux-musl"
 #: Wheels have relocations that musl understands from 1.2.4 on.
 _MUSL_RELEASE: Final = "trixie"
 #: Large modules of the standard library that nothing here imports.
-_OMITTED: Final = "_decimal|_codecs_|_multibytecodec|pyexpat|_elementtree|audioop|ossaudiodev|_xx|xx"
+_OMITTED: Final = (
+    "_decimal _multibytecodec _codecs_cn _codecs_hk _codecs_iso2022 _codecs_jp _codecs_kr _codecs_tw "
+    "pyexpat _elementtree _remote_debugging"
+)
 
 
 def compiler() -> list[str]:
@@ -41,7 +43,7 @@ def compiler() -> list[str]:
 
 def python() -> Path:
     """The folder in which Python was built; it runs from there."""
-    return once("musl-python", _build)
+    return once(f"musl-python-{PYTHON}", _build)
 
 
 def packages() -> Path:
@@ -52,17 +54,14 @@ def packages() -> Path:
 
 def _build(folder: Path) -> None:
     with tempfile.TemporaryDirectory(dir=folder) as place:
-        sources = Apt(Path(place, "system")).debian(RELEASE, "deb-src")
+        sources = Apt(Path(place, "system")).debian(_PYTHON_RELEASE, "deb-src")
         archive = Apt(Path(place, "sources"), sources).download_source(f"python{PYTHON}")
         run("tar", "--extract", "--strip-components=1", f"--file={archive}", cwd=folder)
     # gcc names glibc's triple whatever its specs say.
     run("sed", "--in-place", f"s/$CC --print-multiarch/echo {_TRIPLE}/", "configure", cwd=folder)
     settings = [f"CC={' '.join(compiler())}", "OPT=-O0 -DNDEBUG -fwrapv", "PKG_CONFIG=false", "MODULE_BUILDTYPE=static"]
     run("nice", "./configure", "--disable-test-modules", "--without-ensurepip", *settings, cwd=folder)
-    # Modules are linked into the interpreter, because setup.py would mix in the headers of glibc.
-    modules = (folder / "Modules/Setup.stdlib").read_text()
-    modules = re.sub(rf"(?m)^({_OMITTED}).*\n", "", modules)
     # configure rejects Debian's zlib for a part that needs glibc, and that Python does not use.
-    (folder / "Modules/Setup.local").write_text(f"zlib zlibmodule.c -lz\n{modules}")
+    (folder / "Modules/Setup.local").write_text(f"zlib zlibmodule.c -lz\n*disabled*\n{_OMITTED}\n")
     run("nice", "make", "-s", "Makefile", cwd=folder)
     run("nice", "make", "-s", "-j2", "python", "pybuilddir.txt", cwd=folder)

@@ -1,9 +1,6 @@
 """Nodes and tools in an imitation of macOS: see ``macos/sitecustomize.py`` for what that can show."""
 
-from __future__ import annotations
-
 import os
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -18,7 +15,6 @@ from tests.support.wire import Client
 pytestmark = [pytest.mark.wire, pytest.mark.unforked]
 
 ADMIN = (sys.executable, "-m", "shardkv_cli.admin")
-needs_lsof = pytest.mark.skipif(not shutil.which("lsof"), reason="macOS has lsof, and this machine does not")
 
 
 @pytest.fixture(autouse=True)
@@ -78,7 +74,6 @@ def test_down_finds_the_launcher_from_another_time_zone(tmp_path: Path) -> None:
         assert run(*ADMIN, "down", folder=tmp_path, TZ="UTC+5") == "The nodes have stopped."
 
 
-@needs_lsof
 def test_up_names_airplay_when_it_holds_the_port(tmp_path: Path) -> None:
     port = free_run_of_ports(6)
     (tmp_path / "ControlCenter").symlink_to(Path(sys.executable).resolve())

@@ -1,7 +1,5 @@
 """Linux on arm64, under QEMU, and with musl: the compiled data plane gives the same bytes as on x86-64 with glibc."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Sequence
@@ -13,6 +11,7 @@ import pytest
 
 from tests.pythons.environments import compile_data_plane, run, run_nicely
 from tests.repository.sources import copy_project
+from tests.support import conda_packages
 from tests.support.processes import Node
 
 from . import musl, series
@@ -20,8 +19,8 @@ from .downloads import debian, requirements, wheels
 
 pytestmark = pytest.mark.long
 
-#: Debian's, for arm64.
-PYTHON: Final = "3.11"
+#: conda-forge's, for arm64.
+PYTHON: Final = "3.14"
 
 
 def search_path(tree: Path, *others: Path) -> str:
@@ -37,15 +36,15 @@ def differences(folder: Path, python: Sequence[str | Path], path: str) -> list[s
 def arm64(tmp_path_factory: pytest.TempPathFactory) -> tuple[list[str], str]:
     """The command line of a Python for arm64, and the PYTHONPATH of a compiled copy of the checkout."""
     tools = debian("cross-arm64", "qemu-user-static", "gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross")
-    root = debian("arm64", f"python{PYTHON}", f"libpython{PYTHON}-dev", "libstdc++6", architecture="arm64")
+    root = debian("arm64", "libc6", "libstdc++6", architecture="arm64")
+    home = conda_packages.install(f"python={PYTHON}", "linux-aarch64")
     tags = ["manylinux2014_aarch64", "manylinux_2_28_aarch64"]
     site = wheels("arm64-site", PYTHON, tags, requirements(python_version=PYTHON))
     tree = copy_project(tmp_path_factory.mktemp("arm64"))
     gcc = ["env", f"LD_LIBRARY_PATH={tools}/usr/lib/x86_64-linux-gnu", f"{tools}/usr/bin/aarch64-linux-gnu-gcc"]
-    headers = [f"-I{root}/usr/include/python{PYTHON}", f"-idirafter{root}/usr/include"]
-    compile_data_plane(tree, *gcc, f"--sysroot={tools}", *headers)
-    qemu = [f"{tools}/usr/bin/qemu-aarch64-static", "-L", str(root), "-E", f"PYTHONHOME={root}/usr"]
-    return [*qemu, f"{root}/usr/bin/python{PYTHON}"], search_path(tree, site)
+    compile_data_plane(tree, *gcc, f"--sysroot={tools}", f"-I{home}/include/python{PYTHON}")
+    qemu = [f"{tools}/usr/bin/qemu-aarch64-static", "-L", str(root), "-E", f"PYTHONHOME={home}"]
+    return [*qemu, f"{home}/bin/python{PYTHON}"], search_path(tree, site)
 
 
 def test_the_series_gets_the_same_replies_on_arm64(arm64: tuple[list[str], str], tmp_path: Path) -> None:

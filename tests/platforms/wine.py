@@ -1,7 +1,5 @@
 """conda-forge's Python for Windows, under Debian's Wine."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess
@@ -14,8 +12,7 @@ from tests.support import conda_packages
 
 from .downloads import debian, once, requirements, wheels
 
-#: Later versions ask WMI for the platform, with a function that this Wine lacks.
-PYTHON: Final = "3.11"
+PYTHON: Final = "3.14"
 _MARKERS: Final = {"sys_platform": "win32", "os_name": "nt", "python_version": PYTHON}
 
 
@@ -30,11 +27,22 @@ def windows_path(path: Path) -> str:
     return "Z:" + str(path).replace("/", "\\")
 
 
+def _avoid_missing_functions(home: Path) -> None:
+    """This Wine lacks CopyFile2, and a function for asking WMI. The standard library can do without both."""
+    (home / "DLLs/_wmi.pyd").unlink(missing_ok=True)
+    # Not in sitecustomize, which pip replaces while it builds.
+    module = home / "Lib/shutil.py"
+    source = module.read_bytes()
+    module.unlink()  # it is a hard link into conda's cache
+    module.write_bytes(source.replace(b'hasattr(_winapi, "CopyFile2")', b"False"))
+
+
 @contextmanager
 def running() -> Iterator[tuple[Path, Callable[..., subprocess.CompletedProcess[str]]]]:
     """The path of python.exe, and a function that runs a Windows program. Wine's server ends with the block."""
     root = debian("wine", "wine64", "wine", "libz-mingw-w64")
     home = conda_packages.install(f"python={PYTHON}", "win-64")
+    _avoid_missing_functions(home)
     libraries = root / "usr/lib/x86_64-linux-gnu"
     shutil.copy(root / "usr/x86_64-w64-mingw32/lib/zlib1.dll", libraries / "wine/x86_64-windows")
     loader, server = root / "usr/lib/wine/wine64", root / "usr/lib/wine/wineserver"

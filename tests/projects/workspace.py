@@ -1,15 +1,11 @@
 """A folder outside the checkout with the projects' sources, a virtual environment for them, and the logs."""
 
-from __future__ import annotations
-
 import subprocess
 import sysconfig
 import tarfile
 import venv
 from collections.abc import Sequence
 from pathlib import Path
-
-from tests.support.archives import extract_all
 
 from .suites import Suite
 
@@ -45,5 +41,5 @@ class Workspace:
     def unpack(self, suite: Suite, into: Path) -> Path:
         """A fresh copy of a suite's sources in an empty folder."""
         with tarfile.open(next(self.folder_of(suite).glob("*.tar.gz"))) as archive:
-            extract_all(archive, into)
+            archive.extractall(into)
         return next(into.iterdir())

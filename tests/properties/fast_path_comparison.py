@@ -1,8 +1,6 @@
 """Compares an engine that has a fast path with one that has none; strategies for the most common requests."""
 
-from __future__ import annotations
-
-from typing import Any, TypeAlias
+from typing import Any
 
 from hypothesis import strategies as st
 
@@ -21,7 +19,7 @@ from shardkv.values.streams import StreamValue
 from tests.support.accounting import assert_counted
 from tests.support.engine_client import EngineClient
 
-Step: TypeAlias = "list[bytes] | int"
+type Step = list[bytes] | int
 
 # Few names, so that most requests meet what others have left.
 NAME = st.sampled_from([b"a", b"{a}1", b"{"])
@@ -97,6 +95,8 @@ REQUEST = st.one_of(
     request(b"HGET", HASH, ELEMENT),
     request(b"HDEL", HASH, FEW),
     request(b"HPEXPIRE", HASH, st.sampled_from([b"1", b"3000"]), b"FIELDS", b"1", FEW),
+    request(b"HGETEX", HASH, b"PX", st.sampled_from([b"1", b"3000"]), b"FIELDS", b"1", FEW),
+    request(b"HSETEX", HASH, b"PX", st.sampled_from([b"1", b"3000"]), b"FIELDS", b"1", FEW, ELEMENT),
     request(b"SADD", SET, ELEMENT),
     request(b"SADD", SET, FEW, TEXT),
     request(b"SPOP", SET),
@@ -150,6 +150,7 @@ def compare(
     watched: bool = False,
     heard: bool = False,
     accounted: bool = False,
+    policy: str = "allkeys-lru",
     awaited: bool = False,
     crowded: bool = False,
 ) -> None:
@@ -166,7 +167,7 @@ def compare(
             for name in (b"a", b"{", b"l", b"h", b"s", b"z", b"x"):
                 split(kv.db, key_slot(name))
         if accounted:
-            kv("CONFIG", "SET", "maxmemory", 2**40, "maxmemory-policy", "allkeys-lru")
+            kv("CONFIG", "SET", "maxmemory", 2**40, "maxmemory-policy", policy)
         if heard:
             sent.append(kv.propagated())
         if watched:
@@ -224,7 +225,7 @@ def state(kv: EngineClient) -> Any:
     counted for all databases together: a script's may be accounted where it began, or where it made them."""
     db = kv.db
     held = {name: (content(value), db.expiry(name), db.access[key_slot(name)]) for name, value in db.items()}
-    return held, db.size, db.expiring, kv.engine.keys.databases.changes
+    return held, db.size, db.expiring, dict(db.hash_times.items()), kv.engine.keys.databases.changes
 
 
 def content(value: Any) -> Any:

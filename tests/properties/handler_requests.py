@@ -23,22 +23,26 @@ SETRANGE grown 1 a | APPEND grown a | LCS text timed | INCR number | DECR number
 INCREX number | INCRBYFLOAT number 1.5 | GETBIT bits 9 | SETBIT bits 1 1 | BITPOS bits 1 | BITFIELD bits GET u8 0
 BITFIELD_RO bits GET u8 0
 BITOP AND new bits text | BITCOUNT bits | PFADD visitors a | PFCOUNT visitors
+PFCOUNT visitors new | PFMERGE new visitors
 
 EXISTS text | TOUCH text | TYPE text | TTL timed | PTTL timed | DEL text | UNLINK text | EXPIRE text 9 | PEXPIRE text 9
 PERSIST timed | RESTORE-ASKING new 0 <payload> | SCAN 0 | RANDOMKEY | OBJECT ENCODING text | OBJECT FREQ text
 DUMP text | DUMP hash | RESTORE new 0 <payload> | RESTORE hash 9 <payload> REPLACE | PEXPIRETIME timed
-COPY text new | RENAME text new
+SCAN 0 TYPE hash | COPY text new | RENAME text new
 
 HGET hash f | HEXISTS hash f | HSTRLEN hash f | HLEN hash | HMGET hash f g | HGETALL hash | HKEYS hash | HVALS hash
 HSET hash f 2 | HMSET hash f 2 | HSETNX hash h 2 | HINCRBY hash f 1 | HDEL hash f | HSCAN hash 0
 HRANDFIELD large-hash | HINCRBYFLOAT hash f 0.5 | HIMPORT SET new fields 1 2
+HEXPIRE hash 9 FIELDS 1 f | HPEXPIRE hash 9000 NX FIELDS 2 f x | HEXPIREAT hash 9999999999 FIELDS 1 f
+HPEXPIREAT hash 9999999999999 FIELDS 1 g | HGETEX hash EX 9 FIELDS 1 f | HSETEX hash FNX PX 9000 FIELDS 1 h 1
+HSETEX new EX 9 FIELDS 2 f 1 g 2
 
 LPUSH list a | RPUSH list a | LPOP list | RPOP list | LMOVE list list LEFT RIGHT | RPOPLPUSH list list | LLEN list
 LRANGE list 0 -1 | LINDEX list 1 | LTRIM list 0 99 | LSET list 1 x | LPOS list b | LREM list -1 b
 
 SISMEMBER set a | SMISMEMBER set a x | SCARD set | SMEMBERS set | SADD set x | SREM large-set m1 | SPOP set
 SRANDMEMBER large-set | SMOVE set other a | SSCAN set 0 | SUNION set other | SINTER set other | SDIFF set other
-SINTERCARD 2 set other
+SINTERCARD 2 set other | ZINTERCARD 2 zset ranks | ZINTERCARD 2 large-zset large-zset LIMIT 5
 
 ZCARD zset | ZSCORE zset a | ZMSCORE zset a b | ZRANK zset a | ZREVRANK zset a | ZCOUNT zset 1 2 | ZRANGE zset 0 -1
 ZREVRANGE zset 0 -1 | ZRANGEBYSCORE zset 1 2 | ZREVRANGEBYSCORE zset 2 1 | ZADD zset 4 d | ZINCRBY zset 1 a

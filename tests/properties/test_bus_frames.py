@@ -1,7 +1,6 @@
 """Properties of the bus codec: everything round-trips, however it is chunked, and no input raises."""
 
-from __future__ import annotations
-
+from enum import EnumType
 from typing import Any, get_args, get_origin, get_type_hints
 
 from hypothesis import given
@@ -25,8 +24,11 @@ SCALARS: dict[Any, st.SearchStrategy[Any]] = {
 
 def some(hint: Any) -> st.SearchStrategy[Any]:
     """Values of a type hint, records included."""
+    hint = getattr(hint, "__value__", hint)
     if hint in SCALARS:
         return SCALARS[hint]
+    if isinstance(hint, EnumType):
+        return st.sampled_from(hint)
     args = get_args(hint)
     if get_origin(hint) is not tuple:
         if args:  # a union

@@ -3,8 +3,6 @@
 A rejected command changes nothing, and a damaged file is either rejected or consistent.
 """
 
-from __future__ import annotations
-
 from random import Random
 from types import SimpleNamespace
 from typing import Any
@@ -49,7 +47,14 @@ class Port:
             Node(C, "127.0.0.1", 7002, 17002, flags=SLAVE, primary=B),
         ]
         self.machine = ClusterMachine(view.with_nodes(known).assign(A, 0x3FF), Settings(), Random(1), 100.0)
-        self.shared = SimpleNamespace(config=SharedConfig())
+        self.shared = SimpleNamespace(
+            config=SharedConfig(), needs_user=False, store=lambda: True, spread=lambda done: False
+        )
+
+    @property
+    def view(self) -> ClusterView:
+        """The machine's."""
+        return self.machine.view
 
     def order(self, order: Any) -> Any:
         """The machine's answer."""

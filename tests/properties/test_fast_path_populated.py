@@ -1,16 +1,14 @@
 """The fast path equals the Python commands where its handlers need existing data, which random histories rarely
 build."""
 
-from __future__ import annotations
-
 from itertools import product
 from random import Random
 
 import pytest
 
-from tests.support.engine_client import FastPathClient
+from tests.support.engine_client import EngineClient, FastPathClient
 
-from .fast_path_comparison import compare
+from .fast_path_comparison import compare, state
 
 #: In a template, ``$name`` is one of these, ``a|b`` one of the alternatives, and a comma separates words.
 CHOICES = {
@@ -32,6 +30,10 @@ CHOICES = {
     "encoding": "u1|i1|u5|i5|u8|i16|u33|i59|u60|i62|u62|u63|i64",
     "offset": "0|0|3|13|#1|#7|900",
     "number": "0|1|-1|15|16|-17|255|70000|999999999999999999|-999999999999999999",
+    "hash": "small|table|table|tokens|tokens|timed|job|job|task|task|text",
+    "field": "a|b|1|m1|m2|m3|m40",
+    "ttl": "EX,1|ex,100|PX,5|PX,900|px,90000|EXAT,9999999999|PXAT,70368744177663|PXAT,70368744177664|PX,0|EXAT,1|EX,-1",
+    "when": "|||NX|xx|GT|GT|LT|LT|NX,XX",
     "place": "0|1|2|9|300|510|511|512|513|700|1199|5000",
 }
 TEMPLATES = {
@@ -40,13 +42,14 @@ TEMPLATES = {
         "SINTER|SUNION|SDIFF $set $set $set",
         "SINTER|SUNION|SDIFF $set",
         "SINTER|SUNION|SDIFF $set" + " words|words|mixed|mixed|large" * 12 + " $set",
-        "SINTERCARD 2|2|2|0|1|3 $set $set ||LIMIT,1",
+        "SINTERCARD 2|2|2|0|1|3 $set $set ||LIMIT,1|limit,0|LIMIT,150|LIMIT,-1|LIMIT",
     ],
     "sorted sets": [
         "ZUNION|ZINTER|ZDIFF 2|2|2|1|3 $zset $zset |WITHSCORES",
         "ZUNION|ZINTER 2 $zset $zset WEIGHTS 0|-0|1|-2|0.1 0|3|1|inf AGGREGATE SUM|min|MAX|COUNT|no WITHSCORES",
         "ZUNION|ZINTER|ZDIFF 3 $zset $zset $zset WITHSCORES |||AGGREGATE|WEIGHTS,1,2|AGGREGATE,COUNT",
         "ZUNION|ZINTER 11" + " few|odd|many" * 10 + " $zset WITHSCORES WEIGHTS" + " 0.1|-3|1e15" * 11,
+        "ZINTERCARD 2|2|2|0|1|3 $zset $zset ||LIMIT,1|limit,0|LIMIT,150|LIMIT,-1|LIMIT|long",
         "ZRANGE $zset $index $index BYSCORE|REV |BYSCORE|REV",
         "ZRANDMEMBER $zset $index |WITHSCORES|no",
     ],
@@ -69,6 +72,19 @@ TEMPLATES = {
         "ZSCAN $zset $index ||COUNT,200|COUNT",
         "HSCAN small|table|timed|text|none $index ||COUNT,200|NOVALUES",
     ],
+    "field times": [
+        "HSETEX $hash |||FNX|fxx $ttl FIELDS 1 $field $value",
+        "HSETEX $hash |||FNX|FXX $ttl FIELDS 2|2|2|2|1|3 $field 1|x $field 7|y",
+        "HSETEX $hash |KEEPTTL|NX,EX,9|EX,9,FNX FIELDS 1 $field 1 ||EX,9",
+        "HGETEX $hash $ttl FIELDS 2|2|2|2|1|0 $field $field",
+        "HEXPIRE|HPEXPIRE $hash 0|5|900|900|90000|-1|x|999999999999999999 $when FIELDS 2 $field $field",
+        "HEXPIREAT|HPEXPIREAT $hash 1|9999999999|9999999999999 $when fields|FIELDS|FIELD 1 $field",
+        "HSET|HSETNX|HINCRBY|HINCRBYFLOAT $hash $field 1",
+        "HGET|HMGET|HDEL|HEXISTS $hash $field",
+        "HLEN|HGETALL|OBJECT,ENCODING $hash",
+        "DEL job|task",
+        "CONFIG SET hash-max-listpack-entries 2|128|128",
+    ],
     "keys": [
         "SET $string $element |PX,5|EX,100",
         "INCRBYFLOAT $string 0.5|-1.25|3|1e3|x|5.3e-05|-1e-99|1e-5000|7e-|1e-1x",
@@ -90,6 +106,7 @@ TEMPLATES = {
         "HSET job|task|table a|b $value b|c $value",
         "HDEL job|task|table|timed|text a|b|c |a|b,c|a,a",
         "HGETALL|OBJECT,ENCODING|DUMP|HLEN job|task",
+        "HRANDFIELD tokens|table|timed ||3",
         "DEL|UNLINK job|none task|none|job |timed|large",
         "CONFIG SET hash-max-listpack-entries 1|128|128",
     ],
@@ -158,6 +175,7 @@ def population(rng: Random) -> list[list[bytes]]:
         "HSET small a 1 b 2",
         "HSET table " + repeated("m{n} {d}", 1100),
         "HSETEX timed PX 15 FIELDS 1 a 1",
+        "HSETEX tokens EX 100 FIELDS 140 " + repeated("m{n} {d}", 140),
         "ARSET array 0 " + repeated("{n}", 1200),
     ]
     return [line.encode().split() for line in lines]
@@ -195,6 +213,42 @@ def test_algebra_finds_equal_members_across_all_forms(resp3, seed):
         requests.append([b"S" + operation, *(b"s%d" % key for key in keys)])
         requests.append([b"Z" + operation, b"%d" % len(keys), *(b"z%d" % key for key in keys), b"WITHSCORES"])
     compare(FastPathClient(resp3=resp3), [requests], [b"PING"], resp3)
+
+
+@pytest.mark.parametrize("policy", ["allkeys-lfu", "allkeys-lrm"])
+def test_times_of_fields_are_the_same_in_transactions_and_scripts(policy: str, seed: int) -> None:
+    rng = Random(seed)
+    steps: list[list[list[bytes]] | int] = [population(rng)]
+    for pause in (1, 20, 900, 20) * 2:
+        alone, queued, called = ([filled_in(form, rng) for form in TEMPLATES["field times"]] for _ in range(3))
+        scripts = [[b"EVAL", b"return redis.pcall(unpack(ARGV))", b"0", *words] for words in called]
+        steps += [pause, [*alone, [b"MULTI"], *queued, [b"EXEC"], *scripts]]
+    compare(FastPathClient(), steps, [b"PING"], False, heard=True, accounted=True, policy=policy)
+
+
+def test_many_hashes_are_scheduled_and_counted_alike(seed: int) -> None:
+    rng = Random(seed)
+    forms = ["HSETEX {} PX 5|50|900 FIELDS 1 a|b 1", "HPEXPIRE {} 5|50|900 FIELDS 1 a|b", "HSET {} a|b 1"]
+    forms += ["SADDEX s{} PX 50|900 MEMBERS 1 a"]
+    fast_path, plain = FastPathClient(), EngineClient()
+    for _ in range(8):
+        requests = [filled_in(rng.choice(forms).format(rng.randrange(60)), rng) for _ in range(60)]
+        assert fast_path.pipeline(*requests) == plain.pipeline(*requests)
+        assert state(fast_path) == state(plain)
+        timed = sum(value.next_expiry is not None for _, value in plain.db.items())
+        for kv in (fast_path, plain):
+            assert b"subexpiry=%d\r" % timed in kv.raw("INFO", "keyspace")
+            kv.wait(10)
+    fast_path.db.hash_times.check()
+
+
+def test_scan_finds_the_same_keys_of_each_type() -> None:
+    more = ["INCR count", "APPEND grown a", "APPEND grown b", "RPUSH list a", "XADD stream * f v", "BF.ADD bloom a"]
+    more += ["SADDEX members EX 9 MEMBERS 1 a", "HSET record a " + "x" * 100]
+    types = ["string", "HASH", "set", "zset", "list", "stream", "array", "mbbloom--", "none", "é"]
+    forms = ["SCAN 0 TYPE {}", "SCAN 0 COUNT 99 type {}", "SCAN 9000 TYPE set TYPE {} COUNT 3", "SCAN 0 TYPE {} COUNT"]
+    requests = [line.encode().split() for line in more + [form.format(name) for form in forms for name in types]]
+    compare(FastPathClient(), [population(Random(1)), requests], [b"PING"], False)
 
 
 def test_a_member_moves_from_a_set_to_its_copy() -> None:

@@ -1,7 +1,5 @@
 """The compiled rule for releasing replies, and its reading of acknowledgements, equal those that the simulator runs."""
 
-from __future__ import annotations
-
 from math import inf
 
 from hypothesis import given
@@ -11,7 +9,7 @@ from shardkv.cluster.quorum.in_sync import AwaitCopies, Copy
 from shardkv.engine.fast_path.quorum import FastPathQuorum
 from shardkv.resp.parser import RequestParser
 from shardkv.resp.request_bytes import pack_request
-from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, Recipient
+from shardkv.state.replication.held_replies import HeldReplies, Recipient
 from shardkv.state.replication.key_scopes import keys_in, revealed_by
 from tests.support.engine_client import EngineClient
 
@@ -49,7 +47,8 @@ requests = encoded(
 steps = st.one_of(
     st.tuples(st.just("order"), orders),
     st.tuples(st.just("wait"), small | st.sampled_from([0.005, 0.019, 0.03])),
-    st.tuples(st.just("write"), writes),
+    st.tuples(st.sampled_from(["write", "write under always"]), writes),
+    st.tuples(st.sampled_from(["begin a sync", "end it"]), st.none()),
     st.tuples(st.just("reply"), st.tuples(st.integers(0, 2), requests)),
     st.tuples(st.just("ack"), st.tuples(st.integers(0, 2), inputs)),
 )
@@ -62,7 +61,9 @@ class Primary:
         self.client = EngineClient()
         self.engine = engine = self.client.engine
         self.acks, self.now, self.sent = engine.replication.quorum_acks, 0.0, []
-        self.held = HeldReplies(self.acks)
+        self.synced, self.point = engine.replication.propagation.synced, None
+        self.synced.confirm_base(self.synced.end_period())
+        self.held = HeldReplies(self.acks, self.synced)
         self.fast_path = FastPathQuorum(engine, self.held) if compiled else None
         engine.time.stopwatch = lambda: self.now
         self.clients, self.replies = [Recipient() for _ in range(3)], 0
@@ -86,17 +87,17 @@ class Primary:
         else:
             keys = self.fast_path.keys_revealed_by(data)
         self.replies += 1
-        offset = gate.awaited_offset(client, keys, self.now)
-        if offset == AT_ONCE:
+        awaited = gate.awaited(client, keys, self.now)
+        if awaited is None:
             self.sent.append((number, self.replies))
         else:
-            gate.keep(client, b"%d" % self.replies, offset, self.now)
+            gate.keep(client, b"%d" % self.replies, awaited[0], self.now, awaited[1])
 
     def due(self):
         if self.fast_path is None:
             yield from self.held.due()
             return
-        for _, _, replies in iter(self.fast_path.next_due, None):
+        for _, _, replies, _ in iter(self.fast_path.next_due, None):
             for client, data in replies:
                 client.held -= len(data)
                 yield client, data
@@ -107,6 +108,14 @@ class Primary:
             self.acks.apply_order(value)
         elif what == "write":
             self.acks.wrote(self.acks.written + 1, value)
+        elif what == "write under always":
+            self.acks.wrote(self.acks.written + 1, value)
+            self.synced.wrote(value)
+        elif what == "begin a sync":
+            self.point = self.point or self.synced.end_period()
+        elif what == "end it":
+            self.synced.confirm(self.point or self.synced.on_disk)
+            self.point = None
         elif what == "wait":
             self.now += value
             self.acks.look(self.now)
@@ -120,7 +129,7 @@ class Primary:
         replicas = [
             (each.replica.acked, each.replica.aof_acked, each.replica.heard, each.commands) for each in self.links
         ]
-        queue = [(offset, made, [data for _, data in replies]) for offset, made, replies in self.held.queue]
+        queue = [(*entry[:2], [data for _, data in entry[2]], entry[3]) for entry in self.held.queue]
         clients = [(client.held, client.awaits) for client in self.clients]
         return self.sent, queue, clients, self.acks.released, self.acks.safe, self.acks._copies, replicas
 
@@ -133,16 +142,43 @@ def are_acknowledgements(data):
     )
 
 
-@given(st.lists(steps, max_size=40))
-def test_both_release_the_same_replies_at_the_same_moments_and_each_client_gets_its_own_in_order(history):
+@given(st.lists(steps, max_size=40), st.booleans())
+def test_both_release_the_same_replies_at_the_same_moments_and_each_client_gets_its_own_in_order(history, has_quorum):
     plain, compiled = Primary(compiled=False), Primary(compiled=True)
-    for step in [("order", AwaitCopies(tuple(COPIES[:2]), 0, inf)), *history]:
+    for step in [("order", AwaitCopies(tuple(COPIES[:2] * has_quorum), 0, inf)), *history]:
         plain.step(*step)
         compiled.step(*step)
         assert compiled.state() == plain.state()
     for client in range(3):
         replies = [reply for number, reply in plain.sent if number == client]
         assert replies == sorted(replies)
+
+
+#: These are the numbers around which an int changes its sign, its count of digits, or whether Python shares it.
+edges = st.builds(int.__add__, st.sampled_from([0, 256, 1024, 2**30, 2**60, -(2**30), -(2**60)]), st.integers(-2, 2))
+
+
+@given(edges, st.lists(st.tuples(edges, st.booleans())))
+def test_a_number_is_overwritten_only_if_nothing_else_refers_to_it(held, replies):
+    primary, client, seen = Primary(compiled=True), Recipient(), []
+    client.held = held
+    for count, (offset, is_seen) in enumerate(replies, 1):
+        primary.fast_path.keep(client, b"x", offset, 0.0)
+        assert (client.held, client.awaits) == (held + count, offset)
+        if is_seen:
+            seen.append((client.held, client.awaits, held + count, offset))
+    assert all(each[:2] == each[2:] for each in seen)
+
+
+def test_a_time_that_python_has_read_stays_as_it_was():
+    primary, seen = Primary(compiled=True), []
+    primary.step("order", AwaitCopies((COPIES[0],), 1, inf))
+    for offset in range(1, 7):
+        primary.step("wait", 1.0)
+        primary.step("ack", (0, pack_request((b"REPLCONF", b"ACK", b"%d" % offset))))
+        if offset % 3 == 0:
+            seen.append(primary.acks._copies[COPIES[0]].moved)
+    assert seen == [3.0, 6.0]
 
 
 def test_the_usual_acknowledgement_is_read_in_compiled_code():

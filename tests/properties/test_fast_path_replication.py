@@ -1,7 +1,5 @@
 """The fast path writes the same replication stream as the plain code, and applies one as that does."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 import pytest
@@ -13,6 +11,7 @@ from shardkv_testing.lone_cluster import LoneCluster
 from shardkv.config import Config
 from shardkv.engine.fast_path.replication import aof_marks
 from shardkv.engine.replication.primary_stream import Diverged, PrimaryFeed
+from shardkv.persist.aof.checksums import Checksum, RunningChecksum
 from shardkv.persist.aof.marks import MarkWriter
 from shardkv.persist.rdb.libraries import dump_libraries
 from shardkv.resp.request_bytes import pack_request
@@ -122,6 +121,24 @@ def test_the_marks_of_the_aof_are_the_same(steps: list[str]) -> None:
             client.pipeline(*requests(step))
         found = aof_marks(replication, replication.history, replication.propagation, compiled)
         assert found == plain.marks(replication.written(), replication.point())
+
+
+records = st.binary(max_size=300) | st.binary(max_size=3).map(bytearray)
+
+
+@given(
+    st.builds(Checksum, st.integers(0, 2**62), st.integers(0, 2**32 - 1)),
+    st.lists(st.lists(records, max_size=4) | st.integers(63, 66).map([b"ab"].__mul__), max_size=8),
+)
+def test_the_checksums_of_the_aof_are_the_same(before: Checksum, rounds: list[list[bytes]]) -> None:
+    take_annotated = pytest.importorskip("shardkv_node.clients.rounds").take_annotated
+    compiled, plain = RunningChecksum(before), RunningChecksum(before)
+    pieces: list[bytes] = []
+    for recorded in rounds:
+        pieces += recorded
+        assert take_annotated(compiled, pieces) == plain.annotated(b"".join(recorded))
+        assert pieces == []
+    assert compiled.end_file() == plain.end_file()
 
 
 @pytest.mark.parametrize("kind", [FastPathClient, EngineClient])

@@ -3,8 +3,6 @@
 For each way in which a key can change, a mutation that overlooks it must release a read that the replica contradicts.
 """
 
-from __future__ import annotations
-
 from math import inf
 
 import pytest
@@ -15,7 +13,8 @@ from shardkv.engine.fast_path.quorum import FastPathQuorum
 from shardkv.engine.replication.primary_stream import PrimaryFeed
 from shardkv.resp.request_bytes import pack_request
 from shardkv.state.replication import key_scopes, recent_writes
-from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, Recipient, mark_replies, revealed_in
+from shardkv.state.replication.held_replies import HeldReplies, Recipient, mark_replies, revealed_in
+from shardkv.state.replication.recent_writes import AT_ONCE
 from tests.faults.boundaries.cases import command_examples
 from tests.support.engine_client import EngineClient, FastPathClient, encode_words
 from tests.support.key_changes import CHANGES, Change, requests
@@ -34,8 +33,9 @@ class Shard:
         self.replication.downstream.listen()
         self.replication.downstream.await_copies(AwaitCopies((COPY,), 1, inf))
         self.replica.engine.replication.replicate_from("primary", 1)
+        self.replica.engine.replication.online()
         self.feed = PrimaryFeed(self.replica.engine, self.replica.engine.replication.feed_in)
-        self.held = HeldReplies(self.replication.quorum_acks)
+        self.held = HeldReplies(self.replication.quorum_acks, self.replication.propagation.synced)
         self.fast_path = FastPathQuorum(self.engine, self.held) if compiled else None
         self.run(f"SET untouched 1;{setup}")
         self.replicate()

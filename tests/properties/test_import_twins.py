@@ -1,9 +1,8 @@
 """The compiled parts of a live import give what their Python versions give, and its table is a dictionary."""
 
-from __future__ import annotations
-
 from contextlib import closing, suppress
 from io import BytesIO
+from pathlib import Path
 from random import Random
 from typing import Any
 from unittest.mock import patch
@@ -12,6 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from shardkv_cli.exits import Failure
+from shardkv_cli.files import snapshot_contents
 from shardkv_cli.live import entry_kernels_pure, entry_table, marks, snapshot
 from shardkv_cli.live.entry_table import EntryTable
 from shardkv_cli.live.reading import Value, decoded
@@ -77,23 +77,33 @@ def test_streams_are_equal_however_they_are_divided_into_nodes() -> None:
     assert [marks.same(payload(2), other) for other in others] == [True, True, False, False]
 
 
-def restores_in(data: bytes) -> list[Any]:
+def restores_in(data: bytes, *, replace: bool = True) -> list[Any]:
     found = []
-    for database, keys, requests in snapshot.Restores(BytesIO(data)):
+    for database, keys, requests in snapshot.Restores(BytesIO(data), replace=replace):
         for key, words in zip(keys, RequestParser().feed(b"".join(requests)), strict=True):
             payload = words.pop(3)
             found.append((database, key, words, payload[-10:-8], marks.mark_of(Value(payload, -1))[-32:]))
     return found
 
 
-@given(st.lists(st.tuples(PREFIX, WORD, BODY), max_size=6), st.integers(1, 300))
-def test_cut_keys_are_restored_like_decoded_ones(keys: list[tuple[bytes, bytes, bytes]], chunk: int) -> None:
+def names_in(data: bytes, chunk: int) -> list[tuple[int, bytes]]:
+    """The keys that the verification of a backup finds."""
+    with patch.object(snapshot_contents, "CHUNK", chunk), patch.object(Path, "open", return_value=BytesIO(data)):
+        portions = list(snapshot_contents.keys_of(Path(), None, snapshot_contents.Contents()))
+    return [(database, key) for database, keys in portions for key in keys]
+
+
+@given(st.lists(st.tuples(PREFIX, WORD, BODY), max_size=6), st.integers(1, 300), st.booleans())
+def test_cut_keys_are_restored_like_decoded_ones(
+    keys: list[tuple[bytes, bytes, bytes]], chunk: int, replace: bool
+) -> None:
     records = [prefix + body[:1] + short_string(key) + body[1:] for prefix, key, body in keys]
     data = b"".join((b"REDIS0017", *records[:3], b"\xfe\x02", *records[3:], b"\xff", bytes(8)))
     with patch.object(snapshot, "cut_keys", None):
-        expected = restores_in(data)
+        expected = restores_in(data, replace=replace)
     with patch.object(snapshot, "CHUNK", chunk):
-        assert restores_in(data) == expected
+        assert restores_in(data, replace=replace) == expected
+    assert names_in(data, chunk) == [each[:2] for each in expected]
     assert len(expected) == len(keys)
     with suppress(Failure):
         list(snapshot.Restores(BytesIO(data[:chunk] + b"\xc3" + data[chunk + 1 :])))  # for the sanitizers

@@ -4,14 +4,12 @@ Each case grows one holder of memory in some shape: many small items, or a few l
 of Python's allocations, which ``tracemalloc`` sees, of the blocks in the pages, and of the Lua interpreters.
 """
 
-from __future__ import annotations
-
 import gc
 import re
 import tracemalloc
 from collections.abc import Callable, Iterable, Iterator
 from random import Random
-from typing import Final, TypeAlias
+from typing import Final
 
 import pytest
 
@@ -21,7 +19,7 @@ from tests.support.engine_client import EngineClient, FastPathClient, Word
 from tests.support.sized_values import TYPES
 
 #: Grows a holder by ``count`` items of about ``size`` bytes. ``tag`` makes the names of two calls differ.
-Grow: TypeAlias = Callable[[EngineClient, bytes, int, int, Random], None]
+type Grow = Callable[[EngineClient, bytes, int, int, Random], None]
 
 #: How far the count may be from the truth, as a factor either way and in bytes.
 FACTOR: Final = 1.35

@@ -1,7 +1,5 @@
 """Whatever is written while slots are copied, the target and its replica end with the keys of the source."""
 
-from __future__ import annotations
-
 from collections import Counter
 from functools import cache, partial
 from random import Random
@@ -35,9 +33,9 @@ _FURTHER = [
 class Migration:
     """Two engines, between which the test carries the requests."""
 
-    def __init__(self, slots: int = ALL_SLOTS, *, applies: bool = True) -> None:
+    def __init__(self, slots: int = ALL_SLOTS) -> None:
         self.source, self.target, self.slots = EngineClient(), EngineClient(), slots
-        self.outgoing = outgoing = OutgoingSlots(self.source.engine.context, slots, applies=applies)
+        self.outgoing = outgoing = OutgoingSlots(self.source.engine.context, slots)
         self.restored: Counter[bytes] = Counter()
         self._stream = Recorder()
         self.target.engine.replication.propagation.sinks.append(self._stream.take)
@@ -109,7 +107,7 @@ def test_every_write_has_the_same_effect_on_the_target() -> None:
 @pytest.mark.parametrize("story", range(8))
 def test_writes_may_come_at_any_moment(seed: int, story: int) -> None:
     rng = Random(f"{seed}/{story}")
-    migration = Migration(rng.getrandbits(16384) if story % 2 else ALL_SLOTS, applies=story < 6)
+    migration = Migration(rng.getrandbits(16384) if story % 2 else ALL_SLOTS)
     for turn in range(400):
         if rng.random() < 0.5:
             example = rng.choice(_writing_examples())

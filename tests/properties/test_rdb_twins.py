@@ -1,7 +1,5 @@
 """The compiled and Python code write and load snapshots identically, including damaged ones."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from math import inf, nan
@@ -25,6 +23,7 @@ from shardkv.persist.rdb import writer as writing
 from shardkv.persist.rdb.codecs import DECODERS
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
+from shardkv.persist.rdb.packing import Packing
 from shardkv.persist.rdb.primitives import length_bytes, short_string
 from shardkv.persist.rdb.proof import RdbProof
 from shardkv.persist.rdb.slot_writer_pure import write_slot
@@ -296,7 +295,7 @@ def test_a_list_of_many_nodes_is_loaded_the_same(words: list[bytes], fill: int, 
 def test_compiled_code_accepts_only_stream_nodes_that_can_be_decoded(value: StreamValue, seed: int) -> None:
     rng = Random(seed)
     for node in value.nodes:
-        blob = node_blob(node)
+        blob = node_blob(node, Packing.of(Config()))
         assert rows.find_last_id(node.first, blob) == read_node(node.first, blob).last
         for _ in range(30):
             elements = listpack.decode(blob)

@@ -1,7 +1,5 @@
 """Other Pythons, from conda-forge, and how to run the property tests of the compiled code on them."""
 
-from __future__ import annotations
-
 import os
 import platform
 import subprocess
@@ -20,7 +18,7 @@ from tests.support.debian_packages import Failed
 
 #: All other tests run on this one.
 CURRENT: Final = f"3.{sys.version_info.minor}{'t' if sysconfig.get_config_var('Py_GIL_DISABLED') else ''}"
-VERSIONS: Final = ("3.11", "3.12", "3.13", "3.14", "3.14t")
+VERSIONS: Final = ("3.14", "3.14t", "3.15")
 #: The tests that compare compiled code with its plain Python.
 PROPERTY_TESTS: Final = (
     "properties/test_fast_path*.py",

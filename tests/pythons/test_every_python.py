@@ -4,8 +4,6 @@ them.
 The C that ``make setup`` has generated is the same for all versions, so it is only compiled again, unoptimized.
 """
 
-from __future__ import annotations
-
 import os
 import tomllib
 from pathlib import Path
@@ -28,8 +26,7 @@ from .environments import (
 
 pytestmark = pytest.mark.long
 
-#: The dependencies have no wheels for 3.13t, and to build them takes many minutes.
-OTHERS: Final = [version for version in (*VERSIONS, "3.13t") if version != CURRENT]
+OTHERS: Final = [version for version in VERSIONS if version != CURRENT]
 
 
 def compiler_for(python: Path) -> tuple[str, ...]:

@@ -1,7 +1,5 @@
 """A cluster works with the lowest version of each dependency that pyproject.toml allows."""
 
-from __future__ import annotations
-
 import os
 import sys
 import tomllib
@@ -24,7 +22,7 @@ def test_a_cluster_runs_with_the_lowest_versions(tmp_path: Path) -> None:
     run(sys.executable if oldest == CURRENT else interpreter(oldest), "-m", "venv", "--without-pip", tmp_path)
     python = tmp_path / "bin/python"
     pip = (sys.executable, "-m", "pip", "--python", python, "install", "-q", "--no-compile")
-    run_nicely(*pip, *(each.replace(">=", "==", 1) for each in wanted), "pytest<8")  # pytest 8 needs a later pluggy
+    run_nicely(*pip, *(each.replace(">=", "==", 1) for each in wanted), "pytest")
     options = ("-q", "-c", os.devnull, "--noconftest", "-p", "no:cacheprovider", "-p", "shardkv_testing.plugin")
     path = os.pathsep.join(str(ROOT / folder) for folder in (".", "nodes", "cli"))
     run(python, "-m", "pytest", *options, "tests/pythons/lowest_cluster.py", PYTHONPATH=path)

@@ -1,7 +1,5 @@
 """Builds this machine's wheels (``make wheels``), and puts each into ``dist`` once it has served a cluster."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys
@@ -30,8 +28,8 @@ def build_wheel(python: Path, tree: Path, **compiler: str) -> Path:
 
 def check_cluster(python: Path, folder: Path) -> None:
     port = str(free_run_of_ports(6))
-    local = (python, "-m", "shardkv_cli.local")
-    run(*local, "start", "--dir", "cluster", "--port", port, folder=folder)
+    admin = (python, "-m", "shardkv_cli.admin")
+    run(*admin, "up", "--detach", "--dir", "cluster", "--port", port, folder=folder)
     try:
         cli = ("redis-cli", "-c", "-p", port)
         assert "shardkv_data_plane:compiled" in run(*cli, "info", "server")
@@ -39,7 +37,7 @@ def check_cluster(python: Path, folder: Path) -> None:
             assert run(*cli, "set", key, "1") == "OK"
             assert run(*cli, "eval", "return redis.call('incr', KEYS[1])", "1", key) == "2"
     finally:
-        run(*local, "stop", "--dir", "cluster", folder=folder)
+        run(*admin, "down", "--force", "--dir", "cluster", folder=folder)
 
 
 def new_environment(python: Path | str, folder: Path) -> Path:

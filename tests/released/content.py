@@ -1,13 +1,11 @@
 """What the data folders of the released version hold: the commands that wrote it, and what must be read again."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from tests.support.wire import Word
 
-Words: TypeAlias = tuple[Word, ...]
+type Words = tuple[Word, ...]
 
 #: A time that will not come while this is tested: the year 2100, in milliseconds.
 LATE: Final = 4_102_444_800_000

@@ -1,7 +1,5 @@
 """Nodes of the earlier releases, from the history of this repository."""
 
-from __future__ import annotations
-
 import atexit
 import hashlib
 import os
@@ -17,7 +15,6 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.archives import extract_all
 from tests.support.debian_packages import run
 from tests.support.processes import Node, OptionValue
 
@@ -36,7 +33,7 @@ def source(commit: str) -> Path:
     folder = Path(tempfile.mkdtemp(prefix="shardkv-released-"))
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
     with tarfile.open(fileobj=BytesIO(packed.stdout)) as archive:
-        extract_all(archive, folder)
+        archive.extractall(folder)
     return folder
 
 
@@ -74,7 +71,7 @@ def _release(ordinal: str, version: str, commit: str) -> type[ReleasedNode]:
     return type(ordinal, (ReleasedNode,), {"ordinal": ordinal, "version": version, "commit": commit})
 
 
-#: "Releases" in docs/upgrading.md says what each has added. A new one needs its line here, and the files that
+#: CHANGELOG.md says what each has added. A new one needs its line here, and the files that
 #: ``launched.py`` stores.
 RELEASES = (
     V0_1 := _release("first", "0.1.0", "c48429d22edaafa6ac0de3811591f9917f22af3e"),
@@ -89,6 +86,7 @@ RELEASES = (
     V0_9 := _release("tenth", "0.9.0", "2290bfbaf9368dcbc8e036ce0d52fd61897e076a"),
     V0_10 := _release("eleventh", "0.10.0", "ea4807c1fa6d3561cad7454219925a97e41da00a"),
     V0_11 := _release("twelfth", "0.11.0", "c61bc9b63e6e545e0ffae287133f1d7e226e4634"),
+    V0_12 := _release("thirteenth", "0.12.0", "103489ea593bf476274b1a4c05355617c0bbf62a"),
 )
 OLDEST, LAST = RELEASES[0], RELEASES[-1]
 
@@ -103,6 +101,4 @@ def is_since(first: type[ReleasedNode], release: type[ReleasedNode]) -> bool:
     return RELEASES.index(release) >= RELEASES.index(first)
 
 
-#: The releases without JSON, search, time series and filters.
-BEFORE_MODULES = _cases([V0_1, V0_1_SECOND])
 EACH_RELEASE = pytest.mark.parametrize("release", _cases(RELEASES))

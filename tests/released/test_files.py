@@ -1,7 +1,5 @@
 """What earlier releases have left on disk is opened by today's node, whole."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
@@ -9,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from shardkv.cluster.topology import nodesconf
+from shardkv.cluster.topology.nodes import bitmap_of_range
 from tests.released.content import READS
 from tests.released.module_content import MODULE_READS, MODULE_WRITES
 from tests.released.rdb17_content import RDB17_READS
@@ -71,8 +71,15 @@ def test_a_node_finds_every_key_of_the_released_version(
         assert client("GET", "elsewhere") == b"yes"
 
 
-def test_three_nodes_of_a_cluster_find_each_other_and_every_key(release: str, open_folder: Open) -> None:
+#: How nodes.conf records that the first node has offered its slots to the second, without and with a number.
+OFFERS = ["offeredSlots {id}:0-5460", "offers 7/{id}/{shard}/0-5460"]
+
+
+@pytest.mark.parametrize("offer", ["", *(pytest.param(each, marks=pytest.mark.extended) for each in OFFERS)])
+def test_three_nodes_of_a_cluster_find_each_other_and_every_key(release: str, open_folder: Open, offer: str) -> None:
+    """After a stop in the middle of a handover, the source serves the slots again that the target has not taken."""
     names = sorted(folder.name for folder in (DATA / release / "cluster").iterdir())
+    target = nodesconf.load((DATA / release / "cluster" / names[1] / "nodes.conf").read_text()).me
     ports = {name: (free_port(), free_port()) for name in names}
 
     def elsewhere(folder: Path) -> None:
@@ -80,6 +87,9 @@ def test_three_nodes_of_a_cluster_find_each_other_and_every_key(release: str, op
         text = (folder / "nodes.conf").read_text()
         for name, (port, bus) in ports.items():
             text = text.replace(f":{name}@{int(name) + 10_000}", f":{port}@{bus}")
+        if offer and folder.name == names[0]:
+            assert nodesconf.load(text).me.slots == bitmap_of_range(0, 5460)
+            text = f"{text.rstrip()} {offer.format(id=target.id, shard=target.shard_id)}\n"
         (folder / "nodes.conf").write_text(text)
 
     nodes = [

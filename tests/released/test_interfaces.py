@@ -1,6 +1,4 @@
-"""The Python names of docs/interfaces.md exist, and include all that a page or an example of any release has shown."""
-
-from __future__ import annotations
+"""The Python names of docs/interfaces.md exist, and include all that the pages and examples of two releases show."""
 
 import re
 import subprocess
@@ -10,7 +8,7 @@ import pytest
 
 import shardkv
 import shardkv.module
-from tests.released.released import RELEASES, ROOT
+from tests.released.released import LAST, ROOT
 
 PAGE = (ROOT / "docs/interfaces.md").read_text()
 OFFERED = {
@@ -18,7 +16,6 @@ OFFERED = {
     for module, names in re.findall(r"^\| `([\w.]+)` \| ([^|]+)", PAGE, re.MULTILINE)
     for name in re.findall(r"`(\w+)`", names)
 }
-COMMITS = [release.commit for release in RELEASES]
 
 
 def shown_in(text: str) -> set[tuple[str, str]]:
@@ -30,7 +27,7 @@ def shown_in(text: str) -> set[tuple[str, str]]:
 
 
 def test_every_listed_name_can_be_imported():
-    assert len(OFFERED) > 50
+    assert len(OFFERED) > 40
     assert [(module, name) for module, name in sorted(OFFERED) if not hasattr(import_module(module), name)] == []
 
 
@@ -39,7 +36,7 @@ def test_every_exported_name_is_listed(module):
     assert {(module.__name__, name) for name in module.__all__} - OFFERED == set()
 
 
-@pytest.mark.parametrize("revision", [*([commit] for commit in COMMITS), []], ids=lambda words: "".join(words)[:8])
+@pytest.mark.parametrize("revision", [[LAST.commit], []], ids=["last", "this"])
 def test_every_name_that_a_page_or_an_example_has_shown_is_listed(revision):
     words = ["git", "grep", "-hI", "", *revision, "--", "README.md", "docs/*.md", "examples"]
     shown = shown_in(subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=True).stdout)

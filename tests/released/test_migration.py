@@ -1,31 +1,21 @@
-"""Slots move atomically to and from a node of an earlier release, with the writes that they get meanwhile."""
-
-from __future__ import annotations
+"""Slots move atomically to and from a node of the last release, with the writes that they get meanwhile."""
 
 import pytest
 
-from tests.released.new_data import OPTIONS
-from tests.released.released import V0_5_EARLY, V0_6, V0_7, V0_8
+from tests.released.released import LAST
+from tests.support.oracle import SETTINGS
 from tests.support.processes import Node, wait_for
 from tests.wire.migration.filled_slots import job
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
+OPTIONS = {**SETTINGS, "cluster_enabled": "yes", "repl_diskless_sync_delay": 0}
 WRITES = "INCR n; RPUSH l x; XADD x * f v; ZINCRBY z 1 ada; HINCRBY h f 1"
 COUNTS = "GET n; LLEN l; XLEN x; ZSCORE z ada; HGET h f"
 
 
-@pytest.mark.parametrize(
-    "release",
-    [
-        pytest.param(V0_5_EARLY, marks=pytest.mark.long),
-        pytest.param(V0_6, marks=pytest.mark.long),
-        V0_7,
-        V0_8,
-    ],
-)
-def test_slots_move_there_and_back_under_writes(release: type[Node]) -> None:
-    with release(**OPTIONS) as released, Node(**OPTIONS) as node, released.client() as old, node.client() as new:
+def test_slots_move_there_and_back_under_writes() -> None:
+    with LAST(**OPTIONS) as released, Node(**OPTIONS) as node, released.client() as old, node.client() as new:
         for epoch, (side, slots) in enumerate(((old, (0, 0)), (new, (1, 16383))), 1):
             side.must("CLUSTER", "SET-CONFIG-EPOCH", epoch)
             side.must("CLUSTER", "ADDSLOTSRANGE", *slots)

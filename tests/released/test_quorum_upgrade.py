@@ -1,11 +1,9 @@
-"""A cluster of a recent release, in the production configuration, is upgraded under writes."""
-
-from __future__ import annotations
+"""A cluster of the last release, in the production configuration, is upgraded under writes."""
 
 import pytest
 
 from shardkv import __version__
-from tests.released.released import V0_6, V0_7
+from tests.released.released import LAST
 from tests.support.production import Production
 from tests.support.writers import Writer
 from tests.wire.quorum.answers import answer, info
@@ -19,17 +17,16 @@ def push(client, numbers):
 
 
 @pytest.mark.parametrize("order", [(2, 1, 0), pytest.param((0, 1, 2), marks=pytest.mark.long)], ids=str)
-@pytest.mark.parametrize("release", [V0_7, pytest.param(V0_6, marks=pytest.mark.long)])
-def test_quorum_durability_holds_through_a_rolling_upgrade(release, order):
-    cluster = Production()
+def test_quorum_durability_holds_through_a_rolling_upgrade(order):
+    cluster = Production(durability="quorum", shutdown_on_sigterm="failover")  # The last release derives neither.
     new_programs = [host.program for host in cluster.hosts]
     for host in cluster.hosts:
-        host.program = (*release.command(), str(host.conf))
+        host.program = (*LAST.command(), str(host.conf))
     with cluster:
         with Writer(cluster.client, push, pause=0.01) as writer:
             for number in order:
                 host = cluster.hosts[number]
-                assert info(host, "server")["shardkv_version"] == release.version
+                assert info(host, "server")["shardkv_version"] == LAST.version
                 assert host.terminate(60) == 0
                 writer.goes_on()
                 host.program = new_programs[number]

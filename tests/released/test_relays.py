@@ -1,12 +1,10 @@
 """The endpoint port during a rolling upgrade."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 import pytest
 
-from tests.released.released import V0_5_EARLY
+from tests.released.released import LAST
 from tests.support.endpoints import wait_for_replicas
 from tests.support.forks import run_admin
 from tests.support.ports import free_ports
@@ -16,11 +14,11 @@ from tests.support.wire import Client
 pytestmark = [pytest.mark.wire, pytest.mark.long]
 
 
-def test_a_node_of_the_first_release_with_endpoint_ports_is_the_front_and_then_a_relay() -> None:
+def test_a_node_of_the_last_release_is_the_front_and_then_a_relay() -> None:
     options = {"cluster_enabled": "yes", "repl_diskless_sync_delay": 0}
     old_port, new_port = free_ports(2)
     with ExitStack() as stack:
-        old = stack.enter_context(V0_5_EARLY(**options, endpoint_port=old_port))
+        old = stack.enter_context(LAST(**options, endpoint_port=old_port))
         new = stack.enter_context(Node(**options, endpoint_port=new_port))
         places = [f"{node.host}:{node.port}" for node in (old, new, stack.enter_context(Node(**options)))]
         done = run_admin("create-cluster", "--yes", "--replicas", 1, *places[:2], "--witness", places[2])
@@ -35,4 +33,4 @@ def test_a_node_of_the_first_release_with_endpoint_ports_is_the_front_and_then_a
         wait_for_replicas([old])
         with Client(old.host, old_port) as relayed:
             assert relayed("INCR", "a") == 2
-        assert operator("SENTINEL", "REPLICAS", "mymaster") == []
+        wait_for(lambda: len(operator("SENTINEL", "REPLICAS", "mymaster")) == 1)

@@ -1,6 +1,4 @@
-"""The rollbacks of docs/upgrading.md, and the backups and position files of 0.8.0."""
-
-from __future__ import annotations
+"""The rollbacks of docs/upgrading.md, and the backups of 0.8.0."""
 
 import subprocess
 from pathlib import Path
@@ -18,8 +16,8 @@ pytestmark = [pytest.mark.wire, pytest.mark.long]
 WRITES = [("INCR", "a"), ("RPUSH", "b", 1), ("HSET", "c", "f", 1), ("EXPIRE", "c", 9999), ("XADD", "d", "*", "f", 1)]
 
 
-def released_admin(*words: object) -> None:
-    subprocess.run([*V0_8.command()[:-1], "shardkv_cli.admin", *map(str, words)], check=True, cwd="/")
+def released_admin(*words: object, release: type[ReleasedNode] = V0_8) -> None:
+    subprocess.run([*release.command()[:-1], "shardkv_cli.admin", *map(str, words)], check=True, cwd="/")
 
 
 def test_this_version_and_0_8_restore_each_others_backups(tmp_path: Path) -> None:
@@ -40,25 +38,30 @@ def test_this_version_and_0_8_restore_each_others_backups(tmp_path: Path) -> Non
         assert f"{other.name} is the snapshot of another shard" in told
 
 
-@pytest.mark.parametrize("shared", [False, True])
-def test_an_import_of_0_8_is_resumed(shared: bool, tmp_path: Path) -> None:
-    with any_cluster(Node, 2) as old, Node(save="") as new:
-        if shared:
-            ask(new, "SET", "own", 1)
-        own = data_of([new])
-        old.write(WRITES)
-        words = "import", f"redis://{place(old.nodes[0])}", "--to", place(new), "--position", tmp_path / "at", "--yes"
-        released_admin(*words, "--wait", "--replace")
-        for key, options in (("b", ["--wait"]), ("c", ["--hold", "60"])):
-            old.write([("INCR", "a"), ("DEL", key)])
-            done = admin(*words, *options, "--json")
-            assert (done.exit_code, '"copied": 0' in done.stdout) == (0, True), done.output
-            assert_equal(data_of(old.nodes) | own, data_of([new]))
+def test_the_last_release_restores_a_backup_with_users_and_keeps_the_record_of_one(tmp_path: Path) -> None:
+    with any_cluster(LAST, 2) as cluster:
+        new, old = cluster.nodes
+        words = place(old), tmp_path, "--yes"
+        assert admin("config", place(old), "set", "maxmemory", "1gb").exit_code == 0
+        assert admin("config", place(old), "setuser", "app", "on").exit_code == 0
+        cluster.write(WRITES)
+        expected = data_of(cluster.nodes)
+        assert "does not know CLUSTER MARK-BACKUP" in admin("backup", *words).output
+        assert "1 option(s), 1 user(s)" in admin("check-backup", tmp_path).output
+        cluster.write([("FLUSHALL",)])
+        released_admin("restore", *words, release=LAST)
+        assert_equal(expected, data_of(cluster.nodes))
+        new.program = Node.program
+        new.restart()
+        cluster.settle()
+        assert "has not recorded" not in admin("backup", *words).output
+        old.restart()
+        wait_for(lambda: ask(old, "CLUSTER", "SHARED")[:10] == ask(new, "CLUSTER", "SHARED")[:10])
+        assert "cannot be used here" not in old.log
 
 
 @pytest.mark.parametrize("durability", ["local", "quorum"])
-@pytest.mark.parametrize("release", [V0_8, LAST])
-def test_a_cluster_goes_back_node_by_node(release: type[ReleasedNode], durability: str) -> None:
+def test_a_cluster_goes_back_node_by_node(durability: str) -> None:
     with any_cluster(Node, 2, 2, appendonly="yes", durability=durability) as cluster:
         cluster.move(0, atomic=True)
         cluster.write(WRITES)
@@ -66,10 +69,10 @@ def test_a_cluster_goes_back_node_by_node(release: type[ReleasedNode], durabilit
         for node in sorted(cluster.nodes, key=cluster.primaries.__contains__):
             if node in cluster.primaries:
                 assert admin("failover", place(node), place(node), "--yes").exit_code == 0
-            node.program = release.command()
+            node.program = LAST.command()
             node.restart()
             wait_for(lambda: admin("check", place(cluster.nodes[0])).exit_code == 0, 120)
-            assert f"shardkv_version:{release.version}".encode() in ask(node, "INFO")
+            assert f"shardkv_version:{LAST.version}".encode() in ask(node, "INFO")
         assert_equal(expected, data_of(cluster.primaries))
 
 

@@ -1,6 +1,4 @@
-"""Nodes of the released version live in one cluster with today's, as during a rolling upgrade."""
-
-from __future__ import annotations
+"""Nodes of the last release live in one cluster with today's, as during a rolling upgrade."""
 
 import json
 from collections.abc import Iterable
@@ -13,13 +11,13 @@ from tests.faults.stories import restart_one_by_one
 from tests.faults.world import TAGS, World
 from tests.released.content import READS, WRITES
 from tests.released.module_content import MODULE_READS, MODULE_WRITES
-from tests.released.released import EACH_RELEASE, V0_1_THIRD, is_since
+from tests.released.released import LAST
 from tests.released.routing import answered_by
 from tests.support.formed_clusters import admin, redis_cli
 from tests.support.processes import Node, Server, wait_for
 from tests.wire.migration.filled_slots import all_there, fill
 
-pytestmark = pytest.mark.wire
+pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
 #: Milliseconds; starting a node on a busy machine keeps the others from answering for a while.
 NODE_TIMEOUT = 5000
@@ -94,9 +92,8 @@ def versions_of(world: World, tag: str) -> list[str]:
     return ["new" if server.program == Node.program else "old" for server in shard_of(world, tag)]
 
 
-@EACH_RELEASE
-def test_old_and_new_nodes_replicate_vote_and_move_slots_together(release: type[Node]) -> None:
-    with World(release, cluster_node_timeout=NODE_TIMEOUT) as world:
+def test_old_and_new_nodes_replicate_vote_and_move_slots_together() -> None:
+    with World(LAST, cluster_node_timeout=NODE_TIMEOUT) as world:
         old, new, _ = TAGS
         for tag in (old, new):
             upgrade(world, shard_of(world, tag)[1])
@@ -122,15 +119,12 @@ def test_old_and_new_nodes_replicate_vote_and_move_slots_together(release: type[
             assert all_there(world.servers[0], KEYS)
 
 
-@EACH_RELEASE
-def test_a_cluster_is_upgraded_node_by_node_and_no_write_is_lost(release: type[Node]) -> None:
-    with World(release, cluster_node_timeout=NODE_TIMEOUT) as world:
+def test_a_cluster_is_upgraded_node_by_node_and_no_write_is_lost() -> None:
+    with World(LAST, cluster_node_timeout=NODE_TIMEOUT) as world:
         write_all(world.servers)
-        has_modules = is_since(V0_1_THIRD, release)
-        module_writes, module_reads = (MODULE_WRITES, MODULE_READS) if has_modules else ([], [])
-        for words in module_writes:
+        for words in MODULE_WRITES:
             answered_by(world.servers, words)
-        assert versions_in_status(world) == {release.version} != {__version__}
+        assert versions_in_status(world) == {LAST.version} != {__version__}
         for server in world.servers:
             server.program = Node.program  # from its next start on
         with Load(world.addresses, TAGS) as load:
@@ -138,5 +132,5 @@ def test_a_cluster_is_upgraded_node_by_node_and_no_write_is_lost(release: type[N
         wait_for(lambda: agree(world), 60)
         assert sum(load.lost().values()) == 0
         assert wrong_reads(world.servers) == []
-        assert {words: answered_by(world.servers, words) for words, _ in module_reads} == dict(module_reads)
+        assert {words: answered_by(world.servers, words) for words, _ in MODULE_READS} == dict(MODULE_READS)
         assert versions_in_status(world) == {__version__}

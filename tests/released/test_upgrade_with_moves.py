@@ -1,6 +1,4 @@
-"""A cluster of a recent release is upgraded node by node, while a client writes and its slot moves to and fro."""
-
-from __future__ import annotations
+"""A cluster of the last release is upgraded node by node, while a client writes and its slot moves to and fro."""
 
 from contextlib import nullcontext
 
@@ -8,7 +6,7 @@ import pytest
 
 from shardkv import __version__
 from tests.faults.world import World
-from tests.released.released import LAST, V0_7, V0_8, V0_9, is_since
+from tests.released.released import LAST
 from tests.released.routing import answered_by
 from tests.support.forks import run_admin
 from tests.support.processes import Node, wait_for
@@ -42,10 +40,6 @@ class Shards(World):
         answered_by([source], ("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", SLOT, SLOT, "NODE", name))
         wait_for(lambda: self.shard_of(KEY)[0] is target, 60, "the slot has moved")
 
-    def wait_until_voters_record_sets(self, alone):
-        field = b"cluster_voters_record_sets:1"
-        wait_for(lambda: all((field in answered_by([each], ("CLUSTER", "INFO"))) == alone for each in self.servers), 60)
-
     def restart_each_as(self, program, order, writer):
         for server in (self.servers[number] for number in order):
             self.check()
@@ -58,32 +52,22 @@ class Shards(World):
 
 
 @pytest.mark.parametrize(
-    ("release", "durability", "order"),
+    ("durability", "order"),
     [
-        (V0_8, "quorum", (3, 0, 1, 2)),
-        (V0_9, "quorum", (3, 0, 1, 2)),
-        (LAST, "quorum", (3, 0, 1, 2)),
-        pytest.param(LAST, "local", (5, 4, 3, 2, 1, 0), marks=pytest.mark.long),
-        pytest.param(V0_9, "local", (5, 4, 3, 2, 1, 0), marks=pytest.mark.long),
-        pytest.param(V0_8, "local", (5, 4, 3, 2, 1, 0), marks=pytest.mark.long),
-        pytest.param(V0_8, "quorum", range(17, -1, -1), marks=pytest.mark.long),
-        pytest.param(V0_7, "quorum", (5, 4, 3, 2, 1, 0), marks=pytest.mark.long),
-        pytest.param(V0_7, "local", (3, 0, 1, 2), marks=pytest.mark.long),
+        ("quorum", (3, 0, 1, 2)),
+        ("local", (3, 0, 1, 2)),
+        pytest.param("local", (5, 4, 3, 2, 1, 0), marks=pytest.mark.long),
+        pytest.param("quorum", range(17, -1, -1), marks=pytest.mark.long),
     ],
-    ids=lambda value: getattr(value, "version", str(value)),
+    ids=str,
 )
-def test_no_write_is_lost(release, durability, order):
+def test_no_write_is_lost_on_the_way_there_and_back(durability, order):
     options = {"durability": durability, "shutdown_on_sigterm": "failover", "cluster_node_timeout": 10_000}
-    with Shards(release, None, ["right"] * len(order), **options) as world:
+    with Shards(LAST, None, ["right"] * len(order), **options) as world:
         with Writer(nullcontext, world.push, pause=0.02) as writer:
             world.restart_each_as(Node.program, order, writer)
             for server in world.servers:
                 assert f"shardkv_version:{__version__}".encode() in answered_by([server], ("INFO", "server"))
-            world.wait_until_voters_record_sets(True)
-            if release is V0_8:  # It can read the new nodes.conf, so a node can go back.
-                world.restart_each_as(release.command(), order[:1], writer)
-                world.wait_until_voters_record_sets(False)
-            elif is_since(V0_9, release):
-                world.restart_each_as(release.command(), order, writer)
+            world.restart_each_as(LAST.command(), order, writer)
         assert set(writer.numbers) <= set(map(int, answered_by(world.servers, ("LRANGE", KEY, 0, -1))))
         world.check("--data")

@@ -1,7 +1,5 @@
 """The manual describes today's product, and explains its terms."""
 
-from __future__ import annotations
-
 import re
 
 import pytest
@@ -13,7 +11,7 @@ from tests.support.manual import BLOCK, ROOT
 GENERATED = {"admin.md", "commands.md", "metrics.md", "options.md"}
 PAGES = {path.name: BLOCK.sub("", path.read_text()) for path in [ROOT / "README.md", *(ROOT / "docs").glob("*.md")]}
 WRITTEN = sorted(PAGES.keys() - GENERATED)
-ABOUT_UPGRADING = {"upgrading.md", "older-releases.md", "interfaces.md"}
+ABOUT_UPGRADING = {"upgrading.md", "interfaces.md"}
 #: Terms that a user of Redis does not know, with the pages that explain them.
 TERMS = {"the front": "endpoint.md", "keeper": "repair.md", "spare nodes?|a spare": "repair.md", "bless(ed|ing)s?": ""}
 

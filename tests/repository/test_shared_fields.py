@@ -5,8 +5,6 @@ The compiled code names the same type in ``list_field(Class, b"name", b"list[int
 and check that ``list_field`` is the right function for that type. Cython then refuses every use as another type.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 import subprocess
@@ -54,6 +52,7 @@ def kind_for(owner, annotation):
     node = ast.parse(annotation.removesuffix(" | None"), mode="eval").body
     name = ast.unparse(node.value if isinstance(node, ast.Subscript) else node)
     if (meant := vars(sys.modules[owner.__module__]).get(name)) is not None:
+        meant = getattr(meant, "__value__", meant)
         name = "tuple" if hasattr(meant, "_fields") else meant.__name__
     kind = f"optional_{name}" if annotation.endswith(" | None") else name
     return kind if kind in KINDS else "object"

@@ -1,21 +1,36 @@
 """The manual builds as a site, in the order of its index."""
 
 import re
-import subprocess
-import sys
+from html import unescape
 
-from tests.support.manual import ROOT
+import pytest
+from markdown_it import MarkdownIt
+
+from tests.support.manual import ROOT, build_site
 
 DOCS = ROOT / "docs"
 
 
-def test_the_site_builds_without_a_warning_and_loads_nothing_from_the_network(tmp_path):
-    words = [sys.executable, "-m", "mkdocs", "build", "--site-dir", tmp_path]
-    done = subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stderr
-    html = (tmp_path / "how-it-works.html").read_text()
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    return build_site(tmp_path_factory.mktemp("site"))
+
+
+def test_the_site_builds_without_a_warning_and_loads_nothing_from_the_network(site):
+    html = (site / "how-it-works.html").read_text()
     assert '<pre class="mermaid">' in html
     assert re.findall(r'<(?:script|link|img)[^>]*="(?:https?:)?//[^>]*', html) == []
+
+
+def test_each_code_span_of_the_site_is_what_its_page_means(site):
+    """That is what a reader of the repository sees, by the rules of GitHub's Markdown."""
+    reader = MarkdownIt("commonmark").enable("table")
+    for page in DOCS.glob("*.md"):
+        parts = (part for block in reader.parse(page.read_text()) for part in block.children or ())
+        meant = [part.content.strip() for part in parts if part.type == "code_inline"]
+        article = re.search(r"<article.*</article>", (site / f"{page.stem}.html").read_text(), re.DOTALL)[0]
+        shown = re.findall(r"<code>(.*?)</code>", re.sub(r"(?s)<pre.*?</pre>", "", article))
+        assert list(map(unescape, shown)) == meant, page.name
 
 
 def test_the_index_and_the_navigation_have_each_page_once_and_in_the_same_order():

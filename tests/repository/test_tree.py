@@ -1,7 +1,5 @@
 """Conventions for the source tree: layout, docstrings, names and forbidden content."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator
@@ -26,7 +24,6 @@ OF_ONE_MACHINE = re.compile(r"(?<![\w.$}])/([w]ork|[r]oot|[h]ome/[a-z]+|[U]sers/
 SILENCED = re.compile(r"# (type: ignor[e]|noq[a])(\[[^]]*\]|: [A-Z0-9, ]+)?\s*$")
 # C leaves the fields of such a variable undefined.
 BARE_STRUCT = re.compile(r"^\s+cdef (Request|Turn) \w+(, \w+)*$")
-UNDATED = re.compile(r"\b(earlier|older|previous)[\s#:]+(release|version)", re.IGNORECASE)
 REGISTRY = re.compile(r"\b([p]ypi|[p]ythonhosted|[n]pmjs|[d]ebian)[.](org|com|net)\b", re.IGNORECASE)
 
 
@@ -109,8 +106,8 @@ def test_no_file_names_the_host_of_a_registry() -> None:
 @pytest.mark.parametrize(
     ("pattern", "home"),
     [
-        (r"\blink [<>]=? 0", "shardkv/cluster/events.py"),
-        (r"\b(ctx|call)\.effects(, [\w.]+)* = ", "shardkv/state/call.py"),
+        (r"\b(link|(link|main|pubsub)\.number) [<>]=? 0", "shardkv/cluster/events.py"),
+        (r"\b(ctx|call)\.effects(, [\w.]+)* ==? ", "shardkv/state/call.py"),
     ],
 )
 def test_a_value_with_a_private_meaning_is_used_in_one_module(pattern: str, home: str) -> None:
@@ -202,5 +199,7 @@ def test_the_patterns_find_what_they_forbid() -> None:
     assert REGISTRY.search("https://py" + "pi.org/simple")
 
 
-def test_code_for_old_releases_names_the_first_version_that_does_not_need_it():
-    _nothing([str(path) for path, _ in modules(*PACKAGES) if UNDATED.search((ROOT / path).read_text())])
+def test_one_module_converts_between_bytes_and_text_without_loss() -> None:
+    """Cython compiles such a conversion into one C call, so its sources may spell it out."""
+    naming = [str(path) for path, _ in modules(*PACKAGES) if "surrogateescape" in (ROOT / path).read_text()]
+    assert naming == ["shardkv/utf8.py"]

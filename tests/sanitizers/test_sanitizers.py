@@ -10,7 +10,6 @@ import pytest
 
 from tests.pythons.environments import PROPERTY_TESTS, run, run_nicely
 from tests.repository.sources import ROOT, project_files
-from tests.support.archives import extract_all
 
 pytestmark = pytest.mark.extended
 
@@ -82,7 +81,7 @@ def sanitized_lupa(sanitized_tree, tmp_path):
         *pip, "download", *options, "--no-binary=lupa", "-d", tmp_path, f"lupa=={release}", LUPA_NO_LUAJIT="true"
     )
     with tarfile.open(tmp_path / f"lupa-{release}.tar.gz") as archive:
-        extract_all(archive, tmp_path)
+        archive.extractall(tmp_path)
     source = tmp_path / f"lupa-{release}"
     for lua in (source / "third-party").glob("lua*"):
         if lua.name != "lua51":

@@ -6,8 +6,6 @@ takes some time, and so does the rewrite of the AOF after it. A restarted node h
 The list also has the primary's slot states. Replies are held by the node's own ``HeldReplies``.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -24,8 +22,10 @@ from shardkv.cluster.quorum.in_sync import Copy, InSync
 from shardkv.cluster.topology.nodes import FAILING, SLOTS
 from shardkv.commands import TABLE
 from shardkv.resp.request_bytes import pack_request
-from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, Recipient
+from shardkv.state.replication.held_replies import HeldReplies, Recipient
 from shardkv.state.replication.quorum_acks import QuorumAcks
+from shardkv.state.replication.recent_writes import AT_ONCE
+from shardkv.state.replication.synced_writes import SyncedWrites
 from tests.support.history import Operation
 
 STEP = 0.02
@@ -44,7 +44,9 @@ class Reply(Recipient):
 
 def no_replies() -> HeldReplies[Reply]:
     """The queue of a node that has just started."""
-    return HeldReplies(QuorumAcks(lambda words: TABLE.get(words[0].decode().lower())))
+    return HeldReplies(
+        QuorumAcks(lambda words: TABLE.get(words[0].decode().lower())), SyncedWrites(int, lambda words: None)
+    )
 
 
 @dataclass
@@ -55,6 +57,10 @@ class Data:
     """Pairs (key, value), oldest first. A tuple as the value replaces all earlier values of its key."""
     disk: list[tuple[int, Any]] = field(default_factory=list)
     copy_id: str = ""
+    earlier_copies: tuple[str, ...] = ()
+    """The copies before its restart of which it has every acknowledged write."""
+    whole_disk: list[tuple[int, Any]] | None = None
+    """The very list that ``disk`` must be for its next start to find a whole AOF."""
     whole: bool = False
     """As a replica: it has fully synced since its start."""
     is_discarded: bool = False
@@ -134,7 +140,9 @@ class DurableWorld(Cluster):
         store.whole, store.linked, store.fetches_from, store.is_discarded = False, "", "", False
         for replica in self.stores.values():
             replica.linked = "" if replica.linked == host.name else replica.linked
+        earlier_copies = (*store.earlier_copies, store.copy_id) if store.disk is store.whole_disk else ()
         self._renew(store)
+        store.earlier_copies, store.whole_disk = earlier_copies, store.disk if earlier_copies else None
         store.state, store.loaded, store.backlog_from = None, len(store.log), len(store.log)
         store.find_state()
         super()._boot(host)
@@ -143,7 +151,7 @@ class DurableWorld(Cluster):
 
     def _renew(self, store: Data) -> None:
         """Give its data a new copy id."""
-        store.copy_id = f"{self.rng.getrandbits(160):040x}"
+        store.copy_id, store.earlier_copies, store.whole_disk = f"{self.rng.getrandbits(160):040x}", (), None
 
     def expendable(self, name: str) -> bool:
         """Whether a node may be killed: with what is on the disks nothing is lost, or another copy of its set lives."""
@@ -395,6 +403,7 @@ class DurableWorld(Cluster):
             silence=silence,
             linked=bool(store.linked),
             copy_id=store.copy_id,
+            earlier_copies=store.earlier_copies,
             copies=states,
             awaited=serial,
             transferring=is_transferring,
@@ -411,7 +420,10 @@ class DurableWorld(Cluster):
         """Whether a primary's replicas have acknowledged an offset, as ``SlotStateStream`` decides that."""
         acks = self.stores[name].quorum_acks
         if acks.waits:
-            return acks.secure(offset)
+            is_secure = acks.secure(offset)
+            if is_secure and len(self.stores[name].disk) < offset:  # A node would wait for its disk too.
+                self.stores[name].whole_disk = None
+            return is_secure
         nodes = self.view(name).nodes
         return all(
             acks.acknowledged_by(Copy(self.id(other), store.copy_id)) >= offset
@@ -431,6 +443,9 @@ class DurableWorld(Cluster):
         store = self.stores[name]
         if self.now >= store.logged_at and not (store.is_discarded or self.hosts[name].disk_is_full):
             store.disk = list(store.log)
+            store.whole_disk = store.disk if self.syncs else None
+        else:
+            store.whole_disk = None
 
     # Clients --------------------------------------------------------------------------------------------------------
 

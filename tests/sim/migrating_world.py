@@ -5,12 +5,8 @@ generators that yield a condition to wait for.
 Each reply that they get has waited for the copies, as on a real node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator
-from dataclasses import dataclass, field
-from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
 from shardkv_testing.simulation.hosts import Host
 
@@ -18,26 +14,19 @@ from shardkv.cluster.bus.messages import Ping, Pong
 from shardkv.cluster.clients.routing import RequestTraits, route
 from shardkv.cluster.effects import DropSlots, Effect, Send
 from shardkv.cluster.events import Emptied, Ordered, Strayed
-from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.migration.offers import Offer, Stage
 from shardkv.cluster.orders import (
-    AcceptSlots,
     AdminCommand,
-    DoubtSlots,
-    GiveSlots,
-    OfferSlots,
     SetSlotImporting,
     SetSlotMigrating,
     SetSlotNode,
-    TakeSlots,
-    WithdrawSlots,
 )
 from shardkv.cluster.topology.nodes import SLOTS, bitmap_of, slots_of
 from shardkv.errors import ReplyError
 from tests.sim.durable_world import STATE, DurableWorld
+from tests.sim.exporting import ExportDriver, Link, SimulatedSource, SimulatedTarget
 from tests.support.history import Operation
 
-Task: TypeAlias = Generator[Callable[[], bool], None, None]
+type Task = Generator[Callable[[], bool]]
 
 TIMEOUT = 5.0
 """Seconds for which anyone waits for a reply."""
@@ -45,18 +34,6 @@ TIMEOUT = 5.0
 
 class Broken(Exception):
     """A request has failed, or its connection."""
-
-
-@dataclass
-class Import:
-    """The connection of an atomic migration, between two processes."""
-
-    source: ClusterMachine
-    target: ClusterMachine
-    request: Callable[[], Any] | None = None
-    """What the source has sent and the target has not read. It arrives even after the source has given up."""
-    replies: list[Any] = field(default_factory=list)
-    is_closed: bool = False
 
 
 class MigratingWorld(DurableWorld):
@@ -67,8 +44,8 @@ class MigratingWorld(DurableWorld):
         self.deaf: set[tuple[str, str]] = set()  #: senders and receivers whose ``unheard`` messages are lost
         self.unheard = Ping | Pong
         self._tasks: list[tuple[Task, Callable[[], bool], float]] = []
-        self._in_transit: set[tuple[str, int]] = set()  #: the nodes and slots whose writes wait
-        self._imports: dict[tuple[str, int], Import] = {}  #: by target and slot
+        self.in_transit: set[tuple[str, int]] = set()  #: the nodes and slots whose writes wait
+        self.imports: dict[tuple[str, int], SimulatedTarget] = {}  #: by target and slot
         super().__init__(count, seed, syncs=True, **settings)
         self.meddled = True  # epochs are bumped without consensus
 
@@ -94,7 +71,7 @@ class MigratingWorld(DurableWorld):
                     condition, since = next(task), self.now
                 elif self.now > since + TIMEOUT:
                     condition, since = task.throw(Broken), self.now
-            except (StopIteration, Broken):
+            except StopIteration, Broken:
                 continue
             self._tasks.append((task, condition, since))
         for name in self.up():
@@ -174,7 +151,7 @@ class MigratingWorld(DurableWorld):
             self._handle(host, Emptied(emptied))
             view = machine.view
         kept = machine.inherited_strays | machine.taking
-        kept |= sum(1 << slot for (_, slot), each in self._imports.items() if each.target is machine)
+        kept |= sum(1 << slot for (_, slot), each in self.imports.items() if each.machine is machine)
         if ended := view.strays & ~kept:
             slot = ended.bit_length() - 1
             if view.me.is_primary and not view.me.slots >> slot & 1 and slot not in view.importing:
@@ -216,7 +193,7 @@ class MigratingWorld(DurableWorld):
         held = self.values(name, key)
         if value is None:
             operation.value = held[-1] if held else None
-        elif (name, key % SLOTS) in self._in_transit:
+        elif (name, key % SLOTS) in self.in_transit:
             return
         else:
             self.append(name, key, value)
@@ -249,7 +226,7 @@ class MigratingWorld(DurableWorld):
         yield from self._arrive(source)
         self._route(source, key, RequestTraits(write=True, migrate=True))
         machine, held = self.machine(source), self.values(source, key)
-        self._in_transit.add((source, key % SLOTS))
+        self.in_transit.add((source, key % SLOTS))
         try:
             yield from self._arrive(target, source)
             if self._route(target, key, RequestTraits(write=True, asking=True)) is not None or not held:
@@ -260,7 +237,7 @@ class MigratingWorld(DurableWorld):
             yield from self._resume(source, machine)
             self.append(source, key, ())
         finally:
-            self._in_transit.discard((source, key % SLOTS))
+            self.in_transit.discard((source, key % SLOTS))
         self.progress += 1
         yield from self._answer(source)
 
@@ -270,83 +247,14 @@ class MigratingWorld(DurableWorld):
         if self.machine(name) is not machine or self.view(name).me.is_replica:
             raise Broken
 
-    def move_atomically(
-        self, slot: int, source: str, target: str, is_wanted: Callable[[], bool] = lambda: True
-    ) -> Task:
-        """The I/O of CLUSTER MIGRATESLOTS, as in the node's ``migration/source.py``. The machines decide the rest."""
+    def export_slot(self, slot: int, source: str, target: str, is_wanted: Callable[[], bool] = lambda: True) -> Task:
+        """CLUSTER MIGRATESLOTS (``exporting.py``). The target refuses the import unless it ``is_wanted`` by then."""
         yield from self._arrive(source)
-        machine, slots, offer = self.machine(source), 1 << slot, None
+        exporter, link = SimulatedSource(self, source, slot), Link()
         yield from self._arrive(target, source)
-        link = Import(machine, self.machine(target))
-        if (
-            not is_wanted()
-            or (target, slot) in self._imports
-            or slots & (link.target.view.me.slots | link.target.view.strays)
-        ):
-            raise Broken
-        self._imports[target, slot] = link
-        self._handle(self.hosts[target], Strayed(link.target.view.strays | slots))
-        self.start(self._serve_import(link, slot, source, target))
-
-        def call(request: Callable[[], Any]) -> Generator[Callable[[], bool], None, Any]:
-            link.request, until = request, self.now + machine.settings.handover_timeout
-            yield lambda: bool(link.replies) or self.now > until or (offer and machine.stage_of(offer) is Stage.OVER)
-            if self.is_frozen(source) or self.hosts[source].machine is not machine:
-                yield from self._resume(source, machine)
-            if not link.replies or isinstance(link.replies[0], ReplyError):
-                raise Broken
-            return link.replies.pop()
-
-        try:
-            number = yield from call(lambda: self.order(target, AcceptSlots(slots, machine.view.myself)))
-            offer = Offer(number, slots, link.target.view.myself, link.target.view.me.shard_id)
-            until = self.now + 2 * TIMEOUT
-            while isinstance(reply := self.order(source, OfferSlots(offer)), ReplyError):
-                if "TRYAGAIN" not in reply.text or self.now > until:
-                    raise Broken
-                yield from self._resume(source, machine)
-            self.progress += 1
-            yield lambda: self.hosts[source].effects.persisted and machine.stage_of(offer) is not Stage.RECORDING
-            self._in_transit.add((source, slot))
-            yield from self._answer(source)
-            yield from call(partial(self._store, target, self.keys_in(source, slot)))
-            if isinstance(self.order(source, DoubtSlots(offer)), ReplyError):
-                raise Broken
-            self.progress += 1
-            take = TakeSlots(slots, machine.view.myself, number, machine.view.current_epoch)
-            yield from call(partial(self._take, target, take))
-            self.order(source, GiveSlots(offer))
-            self.progress += 1
-        finally:
-            link.is_closed = True
-            self._in_transit.discard((source, slot))
-            if offer and self.hosts[source].machine is machine:
-                self.tell(source, WithdrawSlots(offer))
-
-    def _store(self, name: str, keys: dict[int, tuple[int, ...]]) -> None:
-        for key, values in keys.items():
-            self.append(name, key, values)
-        self.progress += 1
-
-    def _take(self, name: str, order: TakeSlots) -> Any:
-        self.progress += 1
-        return self.order(name, order)
-
-    def _serve_import(self, link: Import, slot: int, source: str, target: str) -> Task:
-        """The target's end. Each reply waits as those to WAIT and TAKE do."""
-        host, machine, store, offset, replies = self.hosts[target], link.target, self.stores[target], 0, []
-        while host.machine is machine and machine.view.me.is_primary and (link.request or not link.is_closed):
-            if self.is_frozen(target) or self.now < host.paused_until:
-                pass
-            elif link.request and not self._is_cut(source, target):
-                replies, link.request, offset = [link.request()], None, len(store.log)
-            elif replies and host.effects.persisted and not machine.taking:
-                is_released = store.quorum_acks.order.refusal or self.is_replicated(target, offset)
-                if is_released and not self._is_cut(target, source):
-                    self.save(target)
-                    link.replies.append(replies.pop())
-            yield lambda: True
-        del self._imports[target, slot]
+        if exporter.is_alive:
+            self.start(SimulatedTarget(self, target, exporter, link, is_wanted).serve())
+            yield from ExportDriver(exporter, self.id(target), link).run()
 
     def tell(self, name: str, order: AdminCommand) -> None:
         """Give an order that a frozen node carries out later."""

@@ -1,9 +1,6 @@
 """Mutations that each disable one rule of quorum durability, of migrations or of restarts. A test must detect each."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import TypeAlias
 
 import pytest
 
@@ -18,6 +15,7 @@ from shardkv.cluster.orders import DoubtSlots
 from shardkv.cluster.quorum import durability, leading
 from shardkv.cluster.quorum.in_sync import Copy, InSync
 from shardkv.cluster.topology.nodes import unpack_bitmap
+from shardkv.engine.cluster.migration.export import Export
 from shardkv.resp.replies import OK
 from shardkv.state.replication.quorum_acks import QuorumAcks
 
@@ -99,6 +97,18 @@ def never_doubt(patch: pytest.MonkeyPatch) -> None:
     patch.setitem(administration._PERFORMERS, DoubtSlots, lambda *_: OK)
 
 
+def ask_to_take_before_the_last_changes(patch: pytest.MonkeyPatch) -> None:
+    """A source sends the last changes when the target has taken the slots."""
+    send, ask = Export._send_last_changes, Export._ask_to_take
+
+    def ask_and_send(export, offer):
+        yield from ask(export, offer)
+        yield from send(export)
+
+    patch.setattr(Export, "_send_last_changes", lambda export: ())
+    patch.setattr(Export, "_ask_to_take", ask_and_send)
+
+
 def give_slots_to_any_target(patch: pytest.MonkeyPatch) -> None:
     """A target accepts an offer although it takes no writes."""
     patch.setattr(taking, "_reason_to_refuse_writes", lambda core: "")
@@ -139,7 +149,7 @@ def compare_offsets_only(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(Position, "is_ahead_of", lambda position, other: position.offset > other.offset)
 
 
-Mutation: TypeAlias = Callable[[pytest.MonkeyPatch], None]
+type Mutation = Callable[[pytest.MonkeyPatch], None]
 
 OBVIOUS: tuple[Mutation, ...] = (answer_too_early, change_the_set_alone)
 """Detected within the first few histories."""

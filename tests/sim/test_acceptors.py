@@ -1,15 +1,10 @@
 """With a voter list, only the voters accept leaders and record in-sync sets (``voters/acceptors.py``)."""
 
-from __future__ import annotations
-
-from dataclasses import replace
-
 import pytest
 
-from shardkv.cluster.bus.messages import SyncRequest, VotersRequest
-from shardkv.cluster.effects import Send
+from shardkv.cluster.bus.messages import SyncRequest
 from shardkv.cluster.liveness.failure_detection import mark_failed
-from shardkv.cluster.orders import Failover, ForgetNode, SetVoters
+from shardkv.cluster.orders import ForgetNode, SetVoters
 from shardkv.cluster.voters.records import ALL_NODES, SWITCHING, VOTERS
 from shardkv.resp.replies import OK
 from tests.sim.conftest import NODE_TIMEOUT
@@ -18,20 +13,14 @@ from tests.sim.voter_world import give_voters
 
 
 class World(DurableWorld):
-    """n0 is the primary of n1 and n2. The nodes in ``older`` claim to run version 0.8.0."""
+    """n0 is the primary of n1 and n2."""
 
-    def __init__(self, seed, count, voters, older=()):
-        self.older = set(older)
+    def __init__(self, seed, count, voters):
         super().__init__(count, seed, syncs=True, node_timeout=NODE_TIMEOUT)
         self.jitter = 0
         self.form_shards(1, 2)
         give_voters(self, *voters.split())
         self.until(lambda: self.machine("n0").copies_in_sync == 3, 10, "all copies are in sync")
-
-    def _send(self, host, send):
-        if host.name in self.older:
-            send = Send(send.link, replace(send.message, header=replace(send.message.header, version=8)))
-        super()._send(host, send)
 
     def acknowledges(self, name="n0"):
         count = len(self.operations)
@@ -110,23 +99,19 @@ def test_a_primary_says_in_time_that_the_voters_record_no_set(seed):
     world.until(world.acknowledges, NODE_TIMEOUT, "it serves again")
 
 
-def test_all_nodes_are_the_acceptors_for_as_long_as_one_is_older(seed):
-    world = World(seed, 5, "n0 n1 n2", older=["n4"])
-    for older, kind in ({"n4"}, ALL_NODES), (set(), VOTERS), ({"n3"}, ALL_NODES):
-        world.older = older
-        assert all(world.acknowledges() for _ in range(45))
-        assert world.kinds() == {kind}
-
-
-def test_an_older_node_leads_only_after_the_switch_back(seed):
-    world = World(seed, 3, "n0 n1 n2")
-    world.older, world.drops = {"n1"}, lambda *sent: isinstance(sent[2], VotersRequest)
-    assert world.order("n1", Failover()) == OK
-    world.wait(NODE_TIMEOUT)
-    assert world.view("n1").me.slots
-    assert not world.acknowledges("n1")
-    world.heal()
-    world.until(lambda: world.acknowledges("n1"), 5 * NODE_TIMEOUT, "it leads")
+@pytest.mark.parametrize("down", [(), ("n4",)])
+def test_a_stored_list_without_acceptors_is_switched_to_the_voters_under_writes(seed, down):
+    world = World(seed, 5, "n0 n1 n2")
+    world.crash(*world.hosts)
+    for name, host in world.hosts.items():
+        host.disk = host.disk.but(voter_list=host.disk.voter_list._replace(acceptors=ALL_NODES))
+        if name not in down:
+            world.restart(name)
+    assert world.kinds() == {ALL_NODES}
+    world.until(lambda: any(map(world.acknowledges, ("n0", "n1", "n2"))), 3 * NODE_TIMEOUT, "the shard serves")
+    primary = next(name for name in world.up() if world.view(name).me.slots)
+    assert all(world.acknowledges(primary) for _ in range(90))
+    assert world.kinds() == {VOTERS}
 
 
 @pytest.mark.parametrize("lost", ["n3 n4", "n2 n3 n4"])

@@ -1,7 +1,5 @@
 """Slots and epochs: who owns what when nodes disagree."""
 
-from __future__ import annotations
-
 import pytest
 from shardkv_testing.simulation.network import Cluster
 
@@ -41,10 +39,10 @@ def give_epochs(world: Cluster) -> None:
 
 def test_of_two_that_claim_a_slot_the_greater_epoch_has_it(strangers: Cluster) -> None:
     give_epochs(strangers)
-    strangers.order("n0", AddSlots(((0, 16383),)))
-    strangers.order("n1", AddSlots(((100, 199),)))
     strangers.meet("n0", "n1")
     strangers.meet("n0", "n2")
+    strangers.wait(10)
+    assert strangers.order("n0", AddSlots(((0, 16383),))) == strangers.order("n1", AddSlots(((100, 199),))) == OK
     strangers.until(strangers.agreed, 20, "the claims settle")
     assert slots_of(strangers.view("n2").nodes[strangers.id("n1")].slots) == tuple(range(100, 200))
     # The winner has received nothing: what the loser holds of them stays.
@@ -54,9 +52,9 @@ def test_of_two_that_claim_a_slot_the_greater_epoch_has_it(strangers: Cluster) -
 
 def test_a_primary_that_loses_its_last_slot_follows_the_winner(strangers: Cluster) -> None:
     give_epochs(strangers)
-    strangers.order("n0", AddSlots(((0, 16383),)))
-    strangers.order("n1", AddSlots(((0, 16383),)))
     strangers.meet("n0", "n1")
+    strangers.wait(10)
+    assert strangers.order("n0", AddSlots(((0, 16383),))) == strangers.order("n1", AddSlots(((0, 16383),))) == OK
     strangers.until(lambda: strangers.view("n0").me.primary == strangers.id("n1"), 20, "n0 follows n1")
     assert strangers.hosts["n0"].following == strangers.id("n1")
     assert strangers.hosts["n0"].dropped == []

@@ -1,7 +1,5 @@
 """No node erases a better copy. Each story ends well, and fails when the rule that it is about is turned off."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import count
 
@@ -9,6 +7,7 @@ import pytest
 
 from shardkv.cluster import machine, message_handling
 from shardkv.cluster.admin import administration
+from shardkv.cluster.bus.messages import AuthRequest
 from shardkv.cluster.failover import comparison, manual_failover
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.membership import rollbacks
@@ -36,13 +35,14 @@ from tests.sim.voter_world import give_voters
 class World(MigratingWorld):
     """The primary n0 has key 0. The first three nodes are the voters, and any node without a role is a witness."""
 
-    def __init__(self, seed, nodes=3, shards=1, replicas=2, **settings):
+    def __init__(self, seed, nodes=3, shards=1, replicas=2, has_voters=True, **settings):
         self.reported = {}  #: by node, the fields of ``Progress`` that a story replaces
         super().__init__(nodes, seed, node_timeout=NODE_TIMEOUT, **settings)
         self.installed = {name: self.snapshot(name) for name in self.hosts}
         self.numbers = count(1)
         self.form_shards(shards, replicas)
-        give_voters(self, "n0", "n1", "n2")
+        if has_voters:
+            give_voters(self, "n0", "n1", "n2")
         self.wait(2)
 
     def _handle(self, host, event):
@@ -611,3 +611,106 @@ def test_a_replica_that_has_never_synced_takes_over_only_if_no_running_node_has_
     world.crash(*["n0", "n2"] * is_last)
     world.wait(2 * NODE_TIMEOUT)
     assert (world.order("n1", Failover(takeover=True)) == OK) == is_last
+
+
+def test_the_only_voter_serves_nothing_from_an_older_disk_until_a_replica_takes_over(seed):
+    """Its replicas ignore it, so they can neither be asked to take over nor get its vote."""
+    world = World(seed, has_voters=False, quorum=False)
+    earlier = world.snapshot("n0")
+    for name in ("n1", "n0"):
+        world.fail_over_to(name)
+        value = world.acknowledge_a_write()
+    world.roll_back("n0", earlier)
+    _assert_no_service(world, 60)
+    assert world.machine("n1").has_rolled_back_primary
+    told = "\n".join(world.hosts["n0"].logs)
+    assert told.count("Failing over to it") <= 2  # once for each replica
+    assert 1 < told.count("check says how to go on") < 15
+    assert world.order("n1", Failover(takeover=True)) == OK
+    world.await_service()
+    world.until(world.agreed, 30, "n0 is a member again")
+    assert value in world.final(0)
+
+
+@pytest.mark.parametrize("is_older", [True, False], ids=["older disk", "present disk"])
+def test_the_only_voter_of_an_empty_shard_serves_only_if_its_replicas_listen_to_it(seed, is_older):
+    world = World(seed, has_voters=False, quorum=False)
+    world.reported = {name: {"keys": 0} for name in world.hosts}
+    earlier, _ = world.snapshot("n0")
+    for name in ("n1", "n0"):
+        world.fail_over_to(name)
+        world.wait(NODE_TIMEOUT)
+    world.roll_back("n0", (earlier if is_older else world.hosts["n0"].disk, []))
+    if is_older:
+        _assert_no_service(world, 10)
+        assert world.order("n1", Failover(takeover=True)) == OK
+    world.await_service()
+    assert world.serving(0) == ["n1" if is_older else "n0"]
+
+
+def _assert_no_service(world, node_timeouts):
+    for _ in range(4 * node_timeouts):
+        world.wait(NODE_TIMEOUT / 4)
+        assert not world.serving(0)
+
+
+def _restart_without_an_election(seed, *, lacks_a_write=True):
+    """n0 restarts and hears from its replica n1, whose requests for votes are lost."""
+    world = World(seed, replicas=1, has_voters=False, quorum=False, nodes=2)
+    earlier = world.snapshot("n0")
+    value = world.acknowledge_a_write()
+    world.drops = lambda sender, receiver, message: isinstance(message, AuthRequest)
+    world.roll_back("n0", earlier if lacks_a_write else world.snapshot("n0"))
+    world.wait(NODE_TIMEOUT / 2)
+    return world, value
+
+
+def test_a_primary_with_less_data_waits_for_a_late_election(seed):
+    world, value = _restart_without_an_election(seed)
+    _assert_no_service(world, 10)
+    world.drops = lambda sender, receiver, message: False
+    world.await_service()
+    assert value in world.final(0)
+
+
+def test_a_primary_waits_for_a_failed_replica_that_has_told_it_of_more_data(seed):
+    world, value = _restart_without_an_election(seed)
+    world.partition(["n0"], ["n1"])
+    _assert_no_service(world, 10)
+    assert world.machine("n0").standing.reason.nodes == (world.id("n1"),)
+    world.heal()
+    world.drops = lambda sender, receiver, message: False
+    world.await_service()
+    assert value in world.final(0)
+
+
+@pytest.mark.parametrize("remedy", ["forget it", "restart the primary"])
+def test_an_operator_ends_the_wait_for_a_replica_that_never_returns(seed, remedy):
+    world, _ = _restart_without_an_election(seed)
+    world.crash("n1")
+    _assert_no_service(world, 3)
+    if remedy == "forget it":
+        assert world.order("n0", ForgetNode(world.id("n1"))) == OK
+    else:
+        world.roll_back("n0", world.snapshot("n0"))
+    world.until(lambda: world.serving(0), 3 * NODE_TIMEOUT, "n0 serves what it has")
+
+
+def test_a_primary_with_all_data_does_not_wait_for_a_failed_replica(seed):
+    world, value = _restart_without_an_election(seed, lacks_a_write=False)
+    world.crash("n1")
+    world.until(lambda: world.serving(0), 2 * NODE_TIMEOUT, "n0 serves")
+    assert value in world.final(0)
+
+
+def test_a_running_replica_with_more_data_takes_over_in_place_of_a_failed_one(seed):
+    world = World(seed, has_voters=False, quorum=False)
+    earlier = world.snapshot("n0")
+    value = world.acknowledge_a_write()
+    world.drops = lambda sender, receiver, message: isinstance(message, AuthRequest)
+    world.roll_back("n0", earlier)
+    world.wait(NODE_TIMEOUT / 2)
+    world.crash(*(name for name in ("n1", "n2") if world.id(name) in world.machine("n0").standing.reason.nodes))
+    world.drops = lambda sender, receiver, message: False
+    world.await_service()
+    assert value in world.final(0)

@@ -5,8 +5,6 @@ acknowledged write survives, each key's history is linearizable, and no two node
 ``SEED=n HISTORIES=1`` replays one; the seed appears in every message.
 """
 
-from __future__ import annotations
-
 import os
 from itertools import count
 from random import Random
@@ -14,6 +12,7 @@ from random import Random
 import pytest
 
 from shardkv.cluster.orders import DelSlots, Failover
+from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.disturbances import KEYS, disturb, faults
@@ -133,8 +132,11 @@ def test_a_replica_outside_the_set_says_why_it_does_not_take_over(seed):
     world = without_replica(seed)
     world.crash("n0")
     world.restart("n3")
-    assert world.order("n3", Failover(force=True)) == OK
-    world.wait(3)
+    refusal = world.order("n3", Failover(force=True))
+    assert isinstance(refusal, ReplyError)
+    assert "not in the in-sync set" in refusal.text
+    assert "TAKEOVER" in refusal.text
+    world.wait(2 * NODE_TIMEOUT)
     assert not world.machine("n3").is_in_sync
     assert sum("unable to failover: my copy is not in the in-sync set" in line for line in world.hosts["n3"].logs) == 1
 

@@ -27,4 +27,4 @@ def test_no_event_is_left_out(seed, monkeypatch):
     world.order("n0", SendPublish(b"news", b"text", sharded=False))
     world.crash("n1", "n2")
     world.wait(2)
-    assert seen == set(get_args(Event))
+    assert seen == set(get_args(Event.__value__))

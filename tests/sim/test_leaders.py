@@ -1,7 +1,5 @@
 """Who leads a shard, and what a primary may do that has been replaced or is not confirmed (``leaders.py``)."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest
@@ -9,7 +7,7 @@ import pytest
 from shardkv.cluster.admin.describe import shards_reply
 from shardkv.cluster.bus.messages import PAUSED, UNCONFIRMED, AuthRequest, LeaseRequest, MfStart, Ping, Receipt, SyncAck
 from shardkv.cluster.events import Received
-from shardkv.cluster.failover import comparison, manual_failover
+from shardkv.cluster.failover import comparison
 from shardkv.cluster.orders import BumpEpoch, Failover, ForgetNode, GiveSlots, Replicate
 from shardkv.cluster.quorum.durability import guarding_set
 from shardkv.cluster.topology import nodesconf
@@ -55,7 +53,7 @@ def write(world, slot, value):
 
 
 def move(world, slot, source, target):
-    world.start(world.move_atomically(slot, source, target))
+    world.start(world.export_slot(slot, source, target))
     served_by(world, slot, target)
 
 
@@ -224,7 +222,7 @@ def test_a_primary_hands_no_slot_over_while_a_forced_replica_may_have_won(seed):
     world.drops = lambda sender, receiver, message: sender == "n3" and type(message).__name__ != "AuthRequest"
     assert world.order("n3", Failover(force=True)) == OK
     world.until(lambda: world.view("n3").me.is_primary, 1, "n3 has won", every=0.005)
-    world.start(world.move_atomically(SLOT, "n0", "n1"))
+    world.start(world.export_slot(SLOT, "n0", "n1"))
     served_by(world, SLOT, "n1")
     assert any("Elected again" in line for line in world.hosts["n0"].logs)
     assert world.view("n3").me.is_replica
@@ -256,7 +254,7 @@ def cluster_with_spares(seed):
 def test_primaries_that_become_voters_after_a_handover_do_not_undo_it(seed):
     world = cluster_with_spares(seed)
     world.partition(["n1"], ["n2", "n4", "n6", "n7"])
-    world.start(world.move_atomically(SLOT, "n0", "n1"))
+    world.start(world.export_slot(SLOT, "n0", "n1"))
     world.wait(2 * NODE_TIMEOUT)
     move(world, THIRD, "n2", "n6")
     move(world, THIRD + 1, "n2", "n7")
@@ -270,7 +268,7 @@ def test_primaries_that_become_voters_after_a_handover_do_not_undo_it(seed):
 def test_a_handover_that_misses_a_replica_and_a_primary_goes_on_when(seed, event):
     world = cluster_with_spares(seed)
     world.partition(["n1"], ["n4", "n6"])
-    world.start(world.move_atomically(SLOT, "n0", "n1"))
+    world.start(world.export_slot(SLOT, "n0", "n1"))
     world.wait(3 * NODE_TIMEOUT)
     assert not world.view("n1").me.slots >> SLOT & 1
     if event == "the primary fails":
@@ -285,7 +283,7 @@ def test_a_handover_that_misses_a_replica_and_a_primary_goes_on_when(seed, event
 def test_no_slot_moves_between_two_primaries_that_are_cut_off_together(seed):
     world = cluster_with_empty_shard(seed, quorum=False)
     isolate(world, "n0", "n1")
-    world.start(world.move_atomically(SLOT, "n0", "n1"))
+    world.start(world.export_slot(SLOT, "n0", "n1"))
     world.wait(NODE_TIMEOUT)
     assert not world.view("n1").me.slots >> SLOT & 1
     served_by(world, SLOT, "n3")
@@ -367,11 +365,8 @@ def test_a_primary_stays_paused_for_as_long_as_a_repeated_manual_failover_can_wi
     world.until(lambda: world.writer() == ("n1" if wins else "n0"), 1.5, "the pause ends")
 
 
-@pytest.mark.parametrize("is_older", [False, True])
-def test_a_replica_that_gets_no_final_offset_does_not_prolong_the_pause(seed, monkeypatch, is_older):
+def test_a_replica_that_gets_no_final_offset_does_not_prolong_the_pause(seed, monkeypatch):
     monkeypatch.setattr("shardkv.cluster.machine.confirm_pause", lambda core: None)
-    if is_older:
-        monkeypatch.setattr(manual_failover, "MfStart", lambda header, *times: MfStart(header))
     world = one_shard(seed)
     world.order("n1", Failover())
     world.wait(4.9)

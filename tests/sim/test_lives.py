@@ -1,12 +1,9 @@
 """A sample of ``make lives``, with the first seeds."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.sim import mutations
 from tests.sim.lives.life import Life
-from tests.sim.lives.mixed_life import MixedLife
 from tests.sim.lives.small_life import SmallLife
 from tests.sim.lives.world import Violation
 
@@ -44,10 +41,6 @@ def test_a_primary_does_not_serve_a_slot_that_only_its_older_disk_has_taken():
     SmallLife(776788002).live()
 
 
-def test_a_dial_that_hangs_is_given_up_although_gossip_shows_that_the_peer_runs():
-    MixedLife(776788840).live()
-
-
 def test_a_forced_successor_takes_no_lease_from_a_pause_for_another_replica():
     SmallLife(437537765).live()
 
@@ -64,30 +57,6 @@ def test_only_a_forced_successor_lacks_the_keys_that_had_arrived():
     SmallLife(266615485).live()
 
 
-def test_an_older_primary_that_deposes_its_successor_undoes_only_that_nodes_writes():
-    MixedLife(266615060).live()
-
-
-def test_a_repeated_manual_failover_does_not_win_beside_a_primary_that_has_resumed():
-    MixedLife(266615070).live()
-
-
-def test_a_move_to_a_restarted_primary_without_slots_ends_once_the_older_voter_is_upgraded():
-    MixedLife(437537500).live()
-
-
-def test_a_restarted_target_without_slots_tells_an_older_source_that_it_has_not_taken_the_offer():
-    MixedLife(178506740).live()
-
-
-def test_a_replica_takes_no_slot_that_its_primary_has_declined_after_a_restart_among_older_nodes():
-    MixedLife(988162100).live()
-
-
-def test_a_takeover_separates_an_older_successor_and_its_predecessor_that_replicate_each_other():
-    MixedLife(988162290).live()
-
-
 def test_a_replica_that_takes_the_winner_of_a_manual_failover_for_failed_does_not_serve_beside_it():
     Life(447501320).live()
 
@@ -98,10 +67,6 @@ def test_two_nodes_without_slots_that_replicate_each_other_can_join_another_shar
 
 def test_a_replica_is_moved_whose_primary_has_left_their_emptied_shard_and_then_lost_its_id():
     SmallLife(183606397).live()
-
-
-def test_a_new_primary_that_lacks_replicas_takes_no_write_to_an_importing_slot():
-    MixedLife(984567350).live()
 
 
 @pytest.mark.parametrize("life", [984567511, 340176559])
@@ -125,17 +90,11 @@ def test_a_primary_gets_no_lease_for_the_shard_that_it_led_on_its_older_disk():
     SmallLife(456715211).live()
 
 
-def test_an_open_slot_is_finished_although_an_older_node_knows_no_leader_of_an_empty_shard():
-    MixedLife(613811500).live()
+def test_the_only_voter_takes_no_write_on_an_older_disk_while_its_replicas_ignore_it():
+    SmallLife(890990254).live()
 
 
 @pytest.mark.parametrize("number", range(6))
 def test_a_small_life_keeps_every_guarantee(seed, number):
     print(f'To replay it: make lives ARGS="--seed {seed + number} --small --replay"')
     SmallLife(seed + number).live()
-
-
-@pytest.mark.parametrize("number", range(4))
-def test_a_life_with_older_nodes_keeps_every_guarantee(seed, number):
-    print(f'To replay it: make lives ARGS="--seed {seed + number} --mixed --replay"')
-    MixedLife(seed + number).live()

@@ -1,12 +1,10 @@
 """CLUSTER MEET goes on through a ban, and ends when the other node knows this one."""
 
-from __future__ import annotations
-
 import pytest
 from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster import message_handling
-from shardkv.cluster.orders import AddSlots, ForgetNode, Replicate, ResetNode
+from shardkv.cluster.orders import AddSlots, ForgetNode, Replicate, ResetNode, SetConfigEpoch
 from shardkv.cluster.topology import nodesconf
 from shardkv.cluster.topology.nodes import HANDSHAKE
 from shardkv.resp.replies import OK
@@ -80,7 +78,7 @@ def test_a_meeting_outlasts_the_longer_ban_of_another_node(cluster, pair):
 
 
 def test_a_meeting_outlasts_the_ban_of_nodes_that_let_a_banned_node_in_for_a_moment(cluster, monkeypatch):
-    """Versions before 0.12.0 do that."""
+    """A node that has not heard of the ban yet does that."""
     monkeypatch.setattr(message_handling, "must_wait", lambda core, node: False)
     assert cluster.order("n4", ResetNode(hard=False, empty=True)) == OK
     forget(cluster, "n4")
@@ -175,3 +173,22 @@ def test_a_reset_right_after_a_meeting_holds(strangers, hard):
     assert strangers.order("n1", ResetNode(hard, empty=True)) == OK
     strangers.wait(10)
     assert not knowing(strangers, "n0")
+
+
+@pytest.mark.parametrize("sender", ["n0", "n1", "n2"])
+@pytest.mark.parametrize("receiver", ["n3", "n4", "n5"])
+def test_a_meet_between_two_clusters_changes_neither(seed, sender, receiver):
+    """Each has a primary with all slots, its replica, and a node without slots."""
+    cluster = Cluster(6, seed=seed)
+    for epoch, primary, replica, spare in ((10, "n0", "n1", "n2"), (20, "n3", "n4", "n5")):
+        assert cluster.order(primary, SetConfigEpoch(epoch)) == OK
+        assert cluster.order(primary, AddSlots(((0, 16383),))) == OK
+        cluster.meet(primary, replica)
+        cluster.meet(primary, spare)
+        cluster.wait(10)
+        assert cluster.order(replica, Replicate(cluster.id(primary), empty=True)) == OK
+    cluster.wait(10)
+    before = {name: set(cluster.view(name).nodes) for name in cluster.up()}
+    cluster.meet(sender, receiver)
+    cluster.wait(2 * BAN)
+    assert {name: set(cluster.view(name).nodes) for name in cluster.up()} == before

@@ -5,8 +5,6 @@ write survives, and each key's history is linearizable.
 ``SEED=n`` replays a run; failures print their history's seed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import count
 from random import Random
@@ -14,9 +12,11 @@ from random import Random
 import pytest
 
 from shardkv.cluster.bus.messages import SyncRequest
-from shardkv.cluster.orders import BumpEpoch, Failover, SetSlotStable
+from shardkv.cluster.orders import BumpEpoch, Failover, SetSlotImporting, SetSlotMigrating, SetSlotStable
 from shardkv.cluster.topology.nodes import SLOTS
+from shardkv.resp.replies import OK
 from tests.sim import mutations
+from tests.sim.durable_world import STEP
 from tests.sim.migrating_world import MigratingWorld
 from tests.sim.mutations import Mutation
 from tests.sim.voter_world import give_voters
@@ -41,7 +41,7 @@ class History:
         self.world.form_shards(3, 1)
         self.dice = Random(f"{seed}/history")
         self.atomic = atomic
-        self.task = (self.world.move_atomically if atomic else self.world.move_keys)(SLOT, "n0", "n1")
+        self.task = (self.world.export_slot if atomic else self.world.move_keys)(SLOT, "n0", "n1")
         self.values = count(1)
         for key in OLD:
             self.world.start(self.world.client("n0", key, next(self.values)))
@@ -64,6 +64,12 @@ class History:
                     value = next(self.values) if self.dice.random() < 0.6 else None
                     world.start(world.client(name, self.dice.choice(OLD + NEW), value))
             world.wait(0.1)
+
+    def write_often(self, name: str, seconds: float) -> None:
+        """A client writes to the slot at this node in each turn of the world."""
+        for _ in range(round(seconds / STEP)):
+            self.world.start(self.world.client(name, SLOT, next(self.values)))
+            self.world.wait(STEP)
 
     def strike(self, primary: str, replica: str) -> None:
         """One fault of a shard."""
@@ -155,6 +161,24 @@ def test_a_copy_goes_by_its_own_data_until_it_has_that_of_its_new_primary(seed: 
     assert SLOT in world.view("n0").migrating
 
 
+def test_a_primary_that_waits_for_replicas_takes_no_write_to_an_importing_slot(seed: int) -> None:
+    """It could be replaced before any replica has that write, and a read must not have shown it by then."""
+    world = MigratingWorld(6, seed, node_timeout=NODE_TIMEOUT, min_replicas=1)
+    world.form_shards(3, 1)
+    world.until(lambda: world.machine("n1").copies_in_sync == 2, 10, "the target's replica is in sync")
+    assert world.order("n1", SetSlotImporting(SLOT, world.id("n0"))) == OK
+    assert world.order("n0", SetSlotMigrating(SLOT, world.id("n1"))) == OK
+    world.wait(1)
+    world.start(world.client("n0", SLOT, 1))
+    world.until(lambda: world.values("n4", SLOT) == (1,), 1, "a write has followed ASK")
+    world.crash("n4")
+    acks = world.stores["n1"].quorum_acks
+    world.until(lambda: acks.order.gathering and not acks.order.refusal, NODE_TIMEOUT, "it waits", 0.01)
+    world.start(world.client("n0", SLOT, 2))
+    world.wait(NODE_TIMEOUT)
+    assert world.values("n1", SLOT) == (1,)
+
+
 def the_sources_replica_hears_no_header(seed: int) -> list[str]:
     history = History(seed, atomic=False)
     history.world.deaf = {SOURCES}
@@ -185,6 +209,15 @@ def the_source_is_replaced_before_it_hears_the_outcome(seed: int) -> list[str]:
     history.migrate_until(TAKING)
     history.world.cut(TARGETS, SOURCES)
     history.world.order("n3", Failover(force=True))
+    history.write_often("n3", 3)
+    return history.faults()
+
+
+def a_client_writes_throughout_the_handover(seed: int) -> list[str]:
+    history = History(seed, atomic=True)
+    history.migrate_until(0)
+    history.write_often("n0", 2)
+    assert history.world.serving(SLOT) == ["n1"]
     return history.faults()
 
 
@@ -207,6 +240,7 @@ def the_target_restarts_and_only_its_replica_remembers(seed: int) -> list[str]:
     history.migrate_until(TAKING)
     world.until(lambda: world.stores["n4"].log == world.stores["n1"].log, 1, "the replica knows", 0.0001)
     world.crash("n1")
+    world.stores["n1"].whole_disk = None  # Otherwise it would go on without its replica.
     world.cut(["n1"], ["n4"])
     world.restart("n1")
     return history.faults()
@@ -218,6 +252,7 @@ def the_target_restarts_and_only_its_replica_remembers(seed: int) -> list[str]:
         (the_sources_replica_hears_no_header, mutations.learn_moves_from_the_bus),
         (the_target_is_cut_off_as_it_takes_the_slot, mutations.take_at_once),
         (the_source_is_replaced_before_it_hears_the_outcome, mutations.inherit_no_handover),
+        (a_client_writes_throughout_the_handover, mutations.ask_to_take_before_the_last_changes),
         (the_reply_of_the_target_is_lost, mutations.never_doubt),
         (the_target_restarts_and_only_its_replica_remembers, mutations.believe_the_unsettled),
     ],

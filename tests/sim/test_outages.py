@@ -1,15 +1,12 @@
 """A sample of the search in ``tests/sim/outages``, and the proof that the search needs each of the rules for staying
 up."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest
 
 from shardkv.cluster import machine, message_handling, serving
 from shardkv.cluster.bus.messages import AuthAck, AuthRequest, StepAside
-from shardkv.cluster.core import Core
 from shardkv.cluster.events import LinkLost
 from shardkv.cluster.failover import election, manual_failover, tail
 from shardkv.cluster.failover.replica_staleness import ReplicaStaleness
@@ -17,6 +14,7 @@ from shardkv.cluster.liveness import links
 from shardkv.cluster.orders import Failover
 from shardkv.cluster.quorum import leading, replies
 from shardkv.cluster.topology.view import ClusterView
+from shardkv.cluster.voters import ballots, leases
 from shardkv.replication.stuck_link import SilenceWatch
 from tests.sim import mutations
 from tests.sim.conftest import NODE_TIMEOUT
@@ -226,6 +224,11 @@ def judge_a_link_by_any_message(patch):
     patch.setattr(links, "_unanswered_since", lambda peer: max(peer.pings.unanswered_since, peer.arrivals.last))
 
 
+def report_no_open_vote(patch):
+    for module in (election, leases, message_handling):
+        patch.setattr(module, "open_vote", lambda core, shard: 0)
+
+
 RULES = [
     (shrink_the_set_freely, "quorum steady n0", faults.lose_data_port),
     (disable(serving, "resign_if_unfollowed", None), "quorum steady n0", faults.lose_data_port),
@@ -236,7 +239,7 @@ RULES = [
     (disable(manual_failover, "_has_lost_successor", False), "quorum failover n1", faults.crash),
     (disable(serving, "allow_time_to_ask", None), "quorum steady n0", faults.stall_all),
     (disable(machine, "receive_hint", None), "quorum steady n0", faults.run_slow_request),
-    (disable(Core, "has_older_electors", True), "local failover n1", faults.vanish_for_long),
+    (report_no_open_vote, "local failover n1", faults.vanish_for_long),
 ]
 
 
@@ -269,8 +272,11 @@ def drop_relayed_requests(patch):
 
 
 def give_one_vote_for_all_shards(patch):
-    patch.setattr(election, "_votes_by_shard", lambda core: False)
-    patch.setattr(election, "_shard_of", lambda core, candidate: "")
+    def has_voted(core, shard, epoch, candidate):
+        return epoch <= core.view.last_vote_epoch and (epoch, candidate) not in core.as_id.votes.last_votes.values()
+
+    patch.setattr(election, "choose_epoch", lambda core, primary: core.view.current_epoch + 1)
+    patch.setattr(ballots, "_has_voted", has_voted)
 
 
 @pytest.mark.long

@@ -4,6 +4,7 @@ from collections import Counter
 from random import Random
 
 import pytest
+from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster.bus.messages import AuthAck, AuthRequest, SyncRequest
 from shardkv.cluster.busy import make_chain
@@ -112,6 +113,30 @@ def test_a_restarted_node_is_dialled_again_although_an_earlier_dial_hangs(seed):
     world.crash("n2")
     world.restart("n2")
     world.until(lambda: not world.failed("n2", "n0"), 0.5, "it is back")
+
+
+def test_a_dial_that_hangs_is_given_up_although_gossip_shows_that_the_peer_runs(seed, monkeypatch):
+    world = Cluster(6, seed, node_timeout=NODE_TIMEOUT)
+    world.form_shards(3, 1)
+    core, dial, hanging = world.machine("n3")._core, world._dial, []
+    peer = core.peers[world.id("n4")]
+
+    def let_the_first_hang(host, life, order):
+        if hanging:
+            dial(host, life, order)
+        else:
+            hanging.append(order)
+
+    def hear_of_it():
+        peer.pings.pong_received = core.now
+        return peer.links.is_up
+
+    monkeypatch.setattr(world, "_dial", let_the_first_hang)
+    world.until(lambda: not peer.pings.unanswered_since, 1, "no ping is on its way")
+    world.hosts["n3"].links.pop(peer.links.outbound)
+    core.lose(peer.links.outbound)
+    world.until(hear_of_it, 2 * NODE_TIMEOUT, "it has dialled again")
+    assert [order.node for order in hanging] == [peer.id]
 
 
 @pytest.mark.extended

@@ -1,7 +1,5 @@
 """PUBLISH between nodes: small messages in one piece, large ones in parts, whole or not at all."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest
@@ -12,7 +10,6 @@ from shardkv.cluster.bus.wire import encode
 from shardkv.cluster.clients.publishing import MOST_WAITING, PART
 from shardkv.cluster.effects import Deliver
 from shardkv.cluster.orders import SendPublish, SendPublishBatch
-from shardkv.cluster.releases import Release
 from shardkv.resp.replies import OK
 
 LARGE = bytes(range(256)) * (5 * PART // 512) + b"end"
@@ -28,15 +25,14 @@ def test_every_node_gets_messages_of_any_size_in_order(cluster: Cluster) -> None
     assert cluster.hosts["n0"].delivered == []
 
 
-def test_a_batch_counts_as_its_messages_and_reaches_a_node_before_0_9_one_by_one(cluster: Cluster) -> None:
+def test_a_batch_counts_as_its_messages(cluster: Cluster) -> None:
     messages = ((b"a", b"1"), (b"b", b"2"))
-    cluster.machine("n0")._core.peers[cluster.id("n1")].announced.release = Release.V0_8
     cluster.order("n0", SendPublishBatch(messages))
     cluster.wait(1)
-    for name, batches in (("n1", 0), ("n2", 1)):
+    for name in ("n1", "n2"):
         assert cluster.hosts[name].delivered == [Deliver(*each, sharded=False) for each in messages]
         counts = cluster.machine(name).messages_received()
-        assert (counts["publish"], counts["publish-batch"]) == (2, batches)
+        assert (counts["publish"], counts["publish-batch"]) == (2, 1)
 
 
 def test_large_messages_of_a_shard_stay_there(pairs: Cluster) -> None:

@@ -1,7 +1,5 @@
 """One shard on three hosts, of which ``n2`` is slow: who is in the in-sync set, and how long clients wait."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import inf
 
@@ -11,7 +9,6 @@ from shardkv.cluster.bus.messages import SyncRequest
 from shardkv.cluster.events import Reconfigured
 from shardkv.cluster.orders import Failover, Resign
 from shardkv.cluster.phases import Phase
-from shardkv.cluster.releases import Release
 from shardkv.resp.replies import OK
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.disturbances import KEYS
@@ -154,13 +151,6 @@ def test_the_only_replica_that_may_be_elected_stays_in_the_set(seed):
     world = hosts(seed)
     world._handle(world.hosts["n1"], Reconfigured(replace(world.hosts["n1"].settings, no_failover=True)))
     world.wait(NODE_TIMEOUT)
-    world.stores["n2"].distance = FAR
-    assert sets_seen(world, 1) == [{"n0", "n1", "n2"}]
-
-
-def test_a_replica_of_an_earlier_release_stays_in_the_set(seed, monkeypatch):
-    monkeypatch.setattr(Release, "knows_standby", False)
-    world = hosts(seed)
     world.stores["n2"].distance = FAR
     assert sets_seen(world, 1) == [{"n0", "n1", "n2"}]
 

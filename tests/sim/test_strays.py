@@ -1,7 +1,5 @@
 """A promoted replica deletes the stray keys of its former primary, once their slots' owner is known to serve them."""
 
-from __future__ import annotations
-
 import pytest
 from shardkv_testing.simulation.network import Cluster
 
@@ -11,8 +9,8 @@ from shardkv.cluster.orders import (
     GiveSlots,
     SetSlotImporting,
     SetSlotMigrating,
-    TakeSlots,
 )
+from shardkv.resp.replies import OK
 from tests.sim.operating import doubt, offer
 
 SLOT = 1
@@ -29,6 +27,11 @@ def world(seed):
 def begin_import(world):
     world._handle(world.hosts[TARGET], Strayed(1 << SLOT))
     world.wait(0.05)
+
+
+def finish_import(world, target):
+    assert world.order(target, doubt(world, offer(world, 1 << SLOT, SOURCE, target), SOURCE)) == OK
+    world.until(lambda: bool(world.view(target).me.slots >> SLOT & 1), 5, "it has taken the slot")
 
 
 def replace(world, primary, successor):
@@ -61,7 +64,7 @@ def test_a_restarted_primary_deletes_half_an_import_once_it_serves(world):
 def test_a_restarted_primary_keeps_an_import_that_its_successor_has_finished(world):
     begin_import(world)
     replace(world, TARGET, TARGETS_HEIR)
-    world.order(TARGETS_HEIR, TakeSlots(1 << SLOT, world.id(SOURCE)))
+    finish_import(world, TARGETS_HEIR)
     world.wait(1)
     world.restart(TARGET)
     world.wait(5)
@@ -82,7 +85,7 @@ def test_a_replica_that_has_just_returned_learns_of_an_import(seed):
 
 def test_a_finished_import_is_kept(world):
     begin_import(world)
-    world.order(TARGET, TakeSlots(1 << SLOT, world.id(SOURCE)))
+    finish_import(world, TARGET)
     world.wait(0.05)
     replace(world, TARGET, TARGETS_HEIR)
     assert world.view(TARGETS_HEIR).me.slots >> SLOT & 1

@@ -3,8 +3,6 @@
 ``SEED=n HISTORIES=1`` replays a random one.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import combinations
 from random import Random
@@ -154,7 +152,8 @@ def two_candidates_in_one_epoch(seed):
     world.partition(["n1"], ["n2"])
     for name in ("n1", "n2"):
         assert world.order(name, Failover(force=True)) == OK
-    request = AuthRequest(world.machine("n1")._core.header)
+    header = world.machine("n1")._core.header
+    request = AuthRequest(header, world.now, header.current_epoch, 1.0)
     world.crash("n2")
     world.restart("n2")
     effects = world.machine("n2").handle(Received(-99, request, world.hosts["n1"].ip, ""), world.now)

@@ -1,14 +1,8 @@
 """Failover by a majority of voters, and changes of the voter list."""
 
-from __future__ import annotations
-
-from dataclasses import replace
-
 import pytest
 
 from shardkv.cluster.bus.messages import Ping, Pong
-from shardkv.cluster.effects import Disconnect, Send
-from shardkv.cluster.events import Received
 from shardkv.cluster.orders import Failover, ForgetNode, ResetNode, SetVoters
 from shardkv.cluster.topology.nodes import FAIL, PFAIL
 from shardkv.cluster.voters.records import NO_LIST
@@ -165,25 +159,6 @@ def test_voters_that_would_stop_the_cluster_are_refused(seed):
         assert reason in world.order("n0", SetVoters(tuple(ids))).text
     world.wait(1)
     assert world.view("n0").voter_list == before
-
-
-def of_earlier_release(world, name):
-    return Ping(replace(world.machine(name)._core.header, voters=None))
-
-
-def test_there_is_no_list_while_a_node_runs_an_earlier_release(seed):
-    world = VoterWorld(3, seed)
-    world.form_shards(1, 2)
-    world.machine("n0").handle(Received(-99, of_earlier_release(world, "n2"), world.hosts["n2"].ip, ""), world.now)
-    assert "release without voters" in world.order("n0", SetVoters((world.id("n0"),))).text
-
-
-def test_an_earlier_release_gets_no_answer_once_there_are_voters(seed):
-    world = one_shard(seed)
-    event = Received(-99, of_earlier_release(world, "n2"), world.hosts["n2"].ip, "")
-    effects = world.machine("n0").handle(event, world.now)
-    assert Disconnect(-99) in effects
-    assert not any(isinstance(effect, Send) and effect.link == -99 for effect in effects)
 
 
 def test_a_reset_node_has_no_voters_and_a_new_one_learns_them(seed):

@@ -5,8 +5,6 @@ all operations on each key, and these orders must agree with each other and with
 that are only moved, by commands with two keys.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Generator
 from dataclasses import dataclass, field
@@ -51,7 +49,7 @@ end)"""
 _LOST = -1
 _UNAVAILABLE = re.compile("CLUSTERDOWN|TRYAGAIN|(EXECABORT .*: )?NOREPLICAS")
 
-Client = Generator[list[Words], list[Any], None]
+Client = Generator[list[Words], list[Any]]
 #: In the log if a script has lost two coordinators. It then stays partial by design.
 _GIVEN_UP = "is not run again"
 

@@ -1,9 +1,7 @@
 """Mutations that each disable one rule of transactions across shards. ``test_transactions.py`` must detect them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Iterator
-from typing import Any, TypeAlias
+from typing import Any
 
 import pytest
 
@@ -18,7 +16,7 @@ from shardkv.state.sharding.ledger import Ledger
 from shardkv.state.sharding.locks import Hold, Locks
 from shardkv.state.sharding.routing import Routes
 
-Mutation: TypeAlias = Callable[[pytest.MonkeyPatch], None]
+type Mutation = Callable[[pytest.MonkeyPatch], None]
 
 
 def locks_are_not_logged(patch: pytest.MonkeyPatch) -> None:

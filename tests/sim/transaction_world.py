@@ -5,8 +5,6 @@ restart builds a new engine from a prefix of it, which under quorum durability h
 primary may go on for a while, but gets no acknowledgements and no lease. Nodes learn of new owners late.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
@@ -37,7 +35,9 @@ from shardkv.persist.rdb.payload import dump
 from shardkv.resp.parser import RequestParser
 from shardkv.resp.reply_cutter import ReplyCutter
 from shardkv.resp.request_bytes import pack_request
-from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, Recipient
+from shardkv.state.replication.held_replies import HeldReplies, Recipient
+from shardkv.state.replication.recent_writes import AT_ONCE
+from shardkv.state.replication.synced_writes import SyncedWrites
 from shardkv.state.session import Session
 from shardkv.state.sharding.locks import Claim
 
@@ -85,7 +85,7 @@ class Process(NoWorld):
         self.transactions = engine.proxy.transactions
         engine.replication.propagation.sinks.append(lambda database, words: self.stream.append(words))
         self.quorum_acks = engine.replication.quorum_acks
-        self.held: HeldReplies[Connection] = HeldReplies(self.quorum_acks)
+        self.held: HeldReplies[Connection] = HeldReplies(self.quorum_acks, SyncedWrites(int, lambda words: None))
         self.quorum_acks.begin(len(log))
         if world.quorum:
             self.quorum_acks.apply_order(AwaitCopies((REPLICA,), 0, inf))
@@ -327,7 +327,9 @@ class Forwarder:
     def has_room(self, node: Node, resp3: bool, database: int) -> bool:
         return not (resp3 or database)
 
-    def carry_encoded(self, node: Node, resp3: bool, database: int, requests: list[bytes], repeatable: bool, returned):
+    def carry_encoded(
+        self, node: Node, resp3: bool, database: int, requests: list[bytes], repeatable: bool, sender_of, returned
+    ):
         process = self._process
         process.world.bundles += 1
         process.link(node.id, node.id, shared=True).request(

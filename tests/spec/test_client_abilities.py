@@ -1,7 +1,5 @@
 """CLIENT CAPA redirect and CLIENT IMPORT-SOURCE, as valkey-server 9.1 has them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest
@@ -53,6 +51,7 @@ def test_reset_clears_readonly_but_keeps_client_capa_redirect(able: EngineClient
 
 
 def test_exec_is_redirected_and_discarded_if_the_node_has_become_a_replica(kv: EngineClient) -> None:
+    kv("SET", "a", 0)
     kv("CLIENT", "CAPA", "redirect")
     kv("MULTI")
     kv("SET", "a", 1)
@@ -62,7 +61,7 @@ def test_exec_is_redirected_and_discarded_if_the_node_has_become_a_replica(kv: E
         kv("EXEC")
     with refused("ERR EXEC without MULTI"):
         kv("EXEC")
-    assert other("GET", "a") is None  # it has not said that it can be redirected
+    assert other("GET", "a") == "0"  # it has not said that it can be redirected
 
 
 def test_a_client_with_capa_redirect_waits_for_the_end_of_a_failover(able: EngineClient) -> None:

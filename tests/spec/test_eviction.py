@@ -1,7 +1,5 @@
 """The memory limit: eviction, OOM errors and notifications."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest
@@ -408,7 +406,7 @@ def test_setting_a_policy_stamps_the_existing_keys_in_steps(kv: EngineClient, mo
     monkeypatch.setattr(maxmemory, "FIRST_STAMPS", 20e-6)
     monkeypatch.setattr(maxmemory, "NEXT_STAMPS", 200e-6)
     fill(kv, 2000)
-    limited(kv, "allkeys-lru", 2**40)
+    limited(kv, "allkeys-lfu", 2**40)
     assert kv.engine.deadline is not None
     kv("SET", "key:1", "short")
     kv("DEL", "key:2")
@@ -423,7 +421,7 @@ def test_maxmemory_applies_once_all_keys_have_stamps(kv, monkeypatch):
     monkeypatch.setattr(maxmemory, "NEXT_STAMPS", 0)  # one slot a step
     fill(kv, 500)
     limit = int(told(kv, "memory", "used_memory")) - 100 * len(VALUE)
-    limited(kv, "allkeys-lru", limit)
+    limited(kv, "allkeys-lfu", limit)
     memory = kv.engine.keys.memory
     fill(kv, 10, "more")
     assert not memory.pressed

@@ -1,7 +1,5 @@
 """Generic key commands: existence, renaming, copying and moving."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.config import Config
@@ -220,3 +218,11 @@ def test_key_commands_publish_events_and_propagate(
     kv(*request_.split())
     assert [f"{event}:{name}" for event, name in told] == events.split()
     assert [b" ".join(words).decode() for words in propagated] == ([sent] if sent else [])
+
+
+def test_object_idletime_is_that_of_the_key_and_not_of_its_slot(kv: EngineClient) -> None:
+    kv("MSET", "{t}read", 1, "{t}written", 1, "{t}unused", 1)
+    kv.wait(5000)
+    kv("GET", "{t}read")
+    kv("SETRANGE", "{t}written", 0, 2)
+    assert [kv("OBJECT", "IDLETIME", f"{{t}}{name}") for name in ("read", "written", "unused")] == [0, 0, 5]

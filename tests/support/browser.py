@@ -1,7 +1,5 @@
 """A headless Chromium for page tests, driven over two pipes with the DevTools protocol."""
 
-from __future__ import annotations
-
 import base64
 import fcntl
 import json
@@ -115,6 +113,8 @@ class Browser:
         self.tell("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
         scheme = {"name": "prefers-color-scheme", "value": "dark" if dark else "light"}
         self.tell("Emulation.setEmulatedMedia", features=[scheme])
+        # A page hears of its new size after the callbacks of the next frame.
+        self.run("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
 
     def picture(self, path: Path) -> None:
         """Save the whole page as a PNG."""

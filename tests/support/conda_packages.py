@@ -3,8 +3,6 @@
 micromamba installs them if the machine has it (with its settings for mirrors), and otherwise the library py-rattler.
 """
 
-from __future__ import annotations
-
 import asyncio
 import fcntl
 import os
@@ -50,10 +48,10 @@ def install(package: str, platform: str = "") -> Path:
 
 async def _install_with_rattler(package: str, platform: str) -> None:
     rattler = import_module("rattler")
+    virtual = [_windows(rattler)] if platform.startswith("win") else rattler.VirtualPackage.detect()
+    system = {"virtual_packages": virtual}
     if platform:
-        system = {"platforms": [platform, "noarch"], "virtual_packages": [_windows(rattler)]}
-    else:
-        system = {"virtual_packages": rattler.VirtualPackage.detect()}
+        system["platforms"] = [platform, "noarch"]
     records = await rattler.solve([CHANNEL], [package], **system)
     target = rattler.Platform(platform) if platform else None
     await rattler.install(records, folder_of(package, platform), platform=target, show_progress=False)

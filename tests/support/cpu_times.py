@@ -4,8 +4,6 @@ A file's time includes all processes that descend from its worker. It lacks thos
 a launcher with ``--detach``. Only Linux has the numbers.
 """
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 from collections.abc import Generator
@@ -40,7 +38,7 @@ class _Listing:
         self._measured = cpu_seconds(os.getpid())
 
     @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_teardown(self, item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None, None, None]:
+    def pytest_runtest_teardown(self, item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None]:
         try:
             return (yield)
         finally:

@@ -3,18 +3,15 @@
 A script has one request per line, with shell quoting and Python escapes (``\\x00``).
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Sequence
-from typing import TypeAlias
 
 from tests.compat.versions import meant
 
 from .engine_client import EngineClient
 from .processes import Server
 
-Script: TypeAlias = str | Iterable[Sequence[bytes | str]]
+type Script = str | Iterable[Sequence[bytes | str]]
 
 
 def requests_of(script: Script) -> list[list[bytes]]:

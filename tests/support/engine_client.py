@@ -5,13 +5,11 @@ int, float, None, list, dict; an error is raised as ``ReplyError``. ``kv.raw(...
 have read.
 """
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from random import Random
-from typing import Any, TypeAlias
+from typing import Any
 
 import pytest
 
@@ -34,7 +32,7 @@ from .facts import some_facts
 from .wire_replies import NULL_ARRAY, Boolean, Double, Map, Members, Push, Refusal, Reply, Verbatim
 from .wire_replies import BigNumber as BigNumberReply
 
-Word: TypeAlias = bytes | str | int | float
+type Word = bytes | str | int | float
 
 #: Where the clock of an engine under test begins, in Unix milliseconds.
 BEGIN = 1_700_000_000_000

@@ -1,7 +1,5 @@
 """Fixed process facts for tests."""
 
-from __future__ import annotations
-
 from shardkv.state.world import Facts
 
 
@@ -10,7 +8,7 @@ def some_facts(started: int) -> Facts:
     return Facts(
         pid=4711,
         os="Linux 6.1 x86_64",
-        python="3.11.2",
+        python="3.14.8",
         compiler="12.2.0",
         executable="/usr/bin/shardkv-node",
         config_file="",

@@ -5,8 +5,6 @@ for files, child processes, pipes, threads and sockets has a *site*: its name an
 read from ``FOLDER/plan`` at each call, and calls are logged to ``FOLDER/calls``. Children follow the same plan.
 """
 
-from __future__ import annotations
-
 import builtins
 import errno
 import io
@@ -22,6 +20,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from shardkv_cli.node import main
+from shardkv_node.disk import sync_thread
 from shardkv_node.process.resolver import is_address
 
 PLAN_BYTES: Final = 4096
@@ -32,8 +31,8 @@ SHORT: Final = -1
 """A pseudo errno for a short write: half is written, without an error."""
 
 _FILES: Final = (
-    "open", "write", "read", "fsync", "replace", "unlink", "mkdir", "ftruncate", "fstat", "stat", "close", "dup",
-    "pipe", "pipe2", "fork", "waitpid", "kill", "chdir", "chmod",
+    "open", "write", "pwrite", "read", "pread", "fsync", "replace", "unlink", "mkdir", "ftruncate", "fstat", "stat",
+    "close", "dup", "pipe", "pipe2", "fork", "waitpid", "kill", "chdir", "chmod",
 )  # fmt: skip
 _SOCKETS: Final = (
     "_accept", "connect", "bind", "listen", "send", "recv", "setsockopt", "getsockname", "getpeername", "dup",
@@ -87,6 +86,8 @@ class Surroundings:
             return 0
         if " in process.logs.Log._write:" in site and order.get("record") != "event loop":
             return 0  # The log never fails, because the tests read from it what else has failed.
+        if name in ("read", "pipe.write") and " in disk.sync_thread." in site:
+            return 0  # These pipes stay within the process, and hold one message at most.
         if order.get("record"):
             if order["record"] != "event loop" or (os.getpid(), threading.get_ident()) == self._event_loop:
                 self._note(site)
@@ -112,6 +113,7 @@ class Surroundings:
             setattr(socket.socket, name, self._guarded(f"socket.{name.lstrip('_')}", getattr(socket.socket, name)))
         sys.addaudithook(self._note_hidden_lookup)
         socket.getaddrinfo = self._guarded("getaddrinfo", socket.getaddrinfo)
+        sync_thread.is_compiled = lambda *_: False  # The compiled thread would call the system past these patches.
         self._guard_files()
         self._guard_new_sockets()
         self._guard_threads()
@@ -122,7 +124,7 @@ class Surroundings:
             self.refuses("getaddrinfo")
 
     def _guarded(self, name: str, call: Callable[..., Any]) -> Callable[..., Any]:
-        changing = name in ("write", "fsync", "replace", "unlink", "mkdir", "ftruncate", "chmod")
+        changing = name in ("write", "pwrite", "fsync", "replace", "unlink", "mkdir", "ftruncate", "chmod")
 
         def guarded(*words: Any, **more: Any) -> Any:
             called, changes = name, changing

@@ -4,8 +4,6 @@ A test also fails if it leaves a replica whose data differ from its primary's (`
 ``diverges``.
 """
 
-from __future__ import annotations
-
 import gc
 import sys
 import warnings
@@ -38,7 +36,7 @@ def pytest_runtest_makereport(
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
     """Compare the copies that a test has stopped, or has left running."""
     expects_equal = copies.compares_at_stop = item.get_closest_marker("diverges") is None
     try:
@@ -52,7 +50,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
 
 
 @pytest.hookimpl(wrapper=True, trylast=True)
-def pytest_runtest_teardown(item: pytest.Item) -> Generator[None, None, None]:
+def pytest_runtest_teardown(item: pytest.Item) -> Generator[None]:
     """After a failure end the shared fixtures too: the next test gets new servers, not half-changed ones."""
     try:
         return (yield)

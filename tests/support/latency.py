@@ -7,8 +7,6 @@ reliable.
 ``python -m tests.support.latency PORT PID`` sends requests until its standard input ends, and then prints the results.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import os
@@ -64,7 +62,7 @@ def _urgent(pid: int, priority: int) -> bool:
     policy = os.SCHED_FIFO if priority else os.SCHED_OTHER
     try:
         os.sched_setscheduler(pid, policy, os.sched_param(priority))
-    except (PermissionError, ProcessLookupError):
+    except PermissionError, ProcessLookupError:
         return False
     return True
 

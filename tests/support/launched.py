@@ -3,8 +3,6 @@
 The commands are the manual's own. Only addresses, ports, paths and passwords are replaced.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
@@ -159,7 +157,7 @@ class Launched:
         """Replace the certificates with those of the page."""
         self.follow(blocks(PAGE, "text", "## Certificates")[0])
         self.context = ssl.create_default_context(cafile=self.folder / "ca.crt")
-        self.context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13 on
+        self.context.verify_flags |= ssl.VERIFY_X509_STRICT  # as in ssl.create_default_context
         self.context.load_cert_chain(self.folder / "client.crt", self.folder / "client.key")
 
     def run(self, *words: object, answers: str = "", timeout: float = 300) -> str:

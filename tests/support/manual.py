@@ -1,8 +1,8 @@
 """The code blocks of the README and the manual."""
 
-from __future__ import annotations
-
 import re
+import subprocess
+import sys
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
@@ -19,3 +19,11 @@ def anchors(page: Path) -> set[str]:
     """The fragments that GitHub makes of a page's headings."""
     headings = re.findall(r"^#+ (.*)$", BLOCK.sub("", page.read_text()), re.MULTILINE)
     return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def build_site(folder: Path) -> Path:
+    """Build the manual as a site, without Mermaid, and return its folder."""
+    words = [sys.executable, "-m", "mkdocs", "build", "--site-dir", folder]
+    done = subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    return folder

@@ -8,8 +8,6 @@ drops packets, like a dead switch: no connection is reset and no interface goes 
 namespace and a name whose address can change, as under Docker.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import shutil
@@ -20,9 +18,9 @@ from contextlib import AbstractContextManager, contextmanager
 from functools import cache
 from pathlib import Path
 from types import TracebackType
-from typing import Final, Self, TypeAlias
+from typing import Final, Self
 
-Side: TypeAlias = str
+type Side = str
 SIDES: Final[tuple[Side, Side]] = ("left", "right")
 _NOBODY: Final = "02:00:00:00:00:01"  # an address that no interface has
 

@@ -6,8 +6,6 @@ A redis-server of another version that the system has is used as well. Their dif
 ``tests/compat/versions.py``.
 """
 
-from __future__ import annotations
-
 import platform
 import shutil
 import sys
@@ -15,7 +13,7 @@ from functools import cache
 from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 import pytest
 
@@ -23,7 +21,7 @@ from . import conda_packages, redis_tools
 from .debian_packages import Failed, run
 from .processes import OptionValue, Server
 
-Version: TypeAlias = tuple[int, ...]
+type Version = tuple[int, ...]
 
 _SYSTEMS: Final = shutil.which("redis-server")  # before the next line
 redis_tools.put_on_path()

@@ -1,7 +1,5 @@
 """Gives an in-process engine the state machine of a cluster whose other nodes do not run."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random
 from types import SimpleNamespace
@@ -9,6 +7,7 @@ from typing import Any, cast
 
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.settings import Settings
+from shardkv.cluster.shared.shared_config import SharedConfig
 from shardkv.cluster.topology.nodes import FAIL, MASTER, SLAVE, Node, bitmap_of_range
 from shardkv.cluster.topology.view import ClusterView
 from shardkv.engine.engine import Engine
@@ -21,6 +20,7 @@ def paint(engine: Engine, view: ClusterView, jobs: Sequence[object] = ()) -> Non
     port = SimpleNamespace(
         machine=machine, view=machine.view, migrations=migrations, links_exceeded=lambda: 0, link_totals=lambda: (0, 0)
     )
+    port.shared = SimpleNamespace(config=SharedConfig())
     engine.sharding.cluster = cast(Any, port)
 
 

@@ -1,7 +1,5 @@
 """The servers of the tests: nodes, older releases, Redis and other programs, each a ``ServerProcess``."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess
@@ -9,7 +7,7 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from shardkv_testing.process import Forked, ServerProcess
 
@@ -19,7 +17,7 @@ from .ports import free_port
 from .wire import Client
 from .wire_replies import Refusal
 
-OptionValue: TypeAlias = str | int | Sequence[str | int]
+type OptionValue = str | int | Sequence[str | int]
 
 #: This variable makes a benchmark start the nodes of another installation. It names that installation's Python.
 TESTED_PYTHON: Final = "SHARDKV_TESTED_PYTHON"

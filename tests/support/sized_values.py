@@ -1,13 +1,11 @@
 """For each built-in type, the requests that create a value of about a given size in bytes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
-from typing import Final, TypeAlias
+from typing import Final
 
-Words: TypeAlias = tuple[bytes, ...]
-Maker: TypeAlias = Callable[[bytes, int, Random], list[Words]]
+type Words = tuple[bytes, ...]
+type Maker = Callable[[bytes, int, Random], list[Words]]
 
 
 def _text(rng: Random, size: int) -> bytes:

@@ -1,13 +1,11 @@
 """A small blocking client that gives tests access to the raw bytes."""
 
-from __future__ import annotations
-
 import select
 import socket
 from collections.abc import Iterable, Sequence
 from ssl import SSLContext
 from types import TracebackType
-from typing import Self, TypeAlias
+from typing import Self
 
 from .wire_replies import (
     NULL_ARRAY,
@@ -24,7 +22,7 @@ from .wire_replies import (
     Verbatim,
 )
 
-Word: TypeAlias = bytes | str | int | float
+type Word = bytes | str | int | float
 
 # In RESP3 these are answered by pushes, one a channel, and by nothing else.
 _ANSWERED_BY_PUSH = frozenset(verb + suffix for suffix in ("SUBSCRIBE", "UNSUBSCRIBE") for verb in ("", "P", "S"))

@@ -17,14 +17,12 @@
 Replies compare equal only when their kinds do; what is a set on the wire keeps the order it was sent in.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
-Reply: TypeAlias = Any
+type Reply = Any
 
 
 class Simple(str):

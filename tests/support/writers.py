@@ -1,7 +1,5 @@
 """The client that writes through a fault, and remembers what was acknowledged when."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterable
@@ -67,7 +65,7 @@ class Writer:
                         self._write_batch(client)
                         while not self._reconnects and self._rest():
                             self._write_batch(client)
-                except (OSError, AssertionError):
+                except OSError, AssertionError:
                     self.failures += 1
                     self._stopping.wait(max(RETRY, self._pause))
 

@@ -1,7 +1,5 @@
 """An engine with an AOF on a simulated disk."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path
@@ -10,12 +8,12 @@ from typing import Any, cast
 from shardkv_node.disk.aof import AppendOnly
 from shardkv_node.disk.aof_loading import AofLoader
 from shardkv_node.disk.durable_files import Disk
+from shardkv_node.disk.own_files import OwnFiles
 from shardkv_node.disk.saving_child import Outcome
 from shardkv_node.disk.snapshots import Snapshots
 
 from shardkv.config import Config
 from tests.support.engine_client import EngineClient
-from tests.support.faulty_disk import Crash
 
 
 class NoFork:
@@ -66,40 +64,42 @@ class Logged:
     def __init__(self, folder: Path, disk: Disk, policy: str = "always", preamble: bool = True) -> None:
         config = Config()
         config.assign(Config.dir, str(folder))
-        config.assign(Config.appendonly, True)
+        config.set([(b"appendonly", b"yes")])
         config.assign(Config.appendfsync, policy)
         config.assign(Config.aof_use_rdb_preamble, preamble)
         self.kv = EngineClient(config=config)
         self.config = config
         self.told: list[str] = []
-        self.gone = False
         self.children = cast(Any, NoFork())
         engine = self.kv.engine
-        snapshots = Snapshots(engine, self.children, self._log)
-        self.log = AppendOnly(engine, snapshots, self.children, self._log, disk, self._give_up)
+        snapshots = Snapshots(engine, OwnFiles(engine, self._log, disk), self.children, self._log)
+        self.log = AppendOnly(engine, snapshots, self.children, self._log, disk)
         self.log.open()
+        self.log.begin_loading(self.log.folder)
         for _ in AofLoader(engine, self.log.folder, disk, self._log).steps():
             pass
         if engine.readiness.loading:
             engine.end_loading()
-        self.log.start()
+        snapshots.files.aof_loaded()
+        self.log.start(has_loaded_it=True)
 
     def _log(self, level: str, text: str) -> None:
         self.told.append(text)
 
-    def _give_up(self) -> None:
-        self.gone = True
-        raise Crash
-
     def do(self, *words: bytes | str | float) -> Any:
         """One request, with what a round does before its reply leaves."""
         reply = self.kv(*words)
-        self.log.writer.commit()
+        self.log.syncer.start()
         return reply
+
+    def a_second_later(self) -> None:
+        """Do the periodic fsync."""
+        self.log.writer.flushing.next_sync = 0.0
+        self.log.syncer.do_routine()
 
     def is_confirmed(self) -> bool:
         """Whether WAITAOF counts the last write as on disk."""
-        self.log.writer.confirm_if_clean()
+        self.log.syncer.confirm_if_clean()
         return bool(self.kv("WAITAOF", 0, 0, 0)[0])
 
     def digest(self) -> object:

@@ -1,8 +1,8 @@
 """``shardkv-admin check-aof`` reports where and why a file is damaged, and repairs only on request."""
 
-from __future__ import annotations
-
 import json
+import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -152,6 +152,22 @@ def test_a_command_of_a_module_is_not_verified_and_never_cut_off(tmp_path: Path)
     assert (_check("--fix", "--yes", manifest).exit_code, path.read_bytes()) == (0, whole)
 
 
+@pytest.mark.skipif(not shutil.which("unshare"), reason="it needs Linux's mount namespaces")
+def test_the_file_of_a_server_in_a_container_is_not_cut(tmp_path: Path) -> None:
+    """Redis holds no lock, and knows its volume by a path that does not exist on the host."""
+    volume, inside = tmp_path / "volume", tmp_path / "data"
+    for folder in (volume, inside):
+        folder.mkdir()
+    (path := volume / "appendonly.aof").write_bytes(SET_A + b"*")
+    script = 'mount --bind "$0" "$1" && exec 3>>"$1/appendonly.aof" && echo open && read line'
+    words = ["unshare", "--map-root-user", "--mount", "sh", "-c", script, volume, inside]
+    with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
+        if not server.stdout.readline():
+            pytest.skip("this user may not create a mount namespace")
+        assert "is in use: stop its node" in _check("--fix", "--yes", path).output
+    assert (_check("--fix", "--yes", path).exit_code, path.read_bytes()) == (0, SET_A)
+
+
 def test_the_files_of_a_running_node_are_not_cut(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     manifest, [_, path] = _log(tmp_path, SNAPSHOT, SET_A + b"*")
     locks = [FileLock(manifest)]
@@ -182,3 +198,11 @@ def test_a_running_node_in_the_same_directory_does_not_prevent_a_repair(tmp_path
     for lock in locks:
         lock.release()
     assert (result.exit_code, path.read_bytes()) == (0, SET_A)
+
+
+def test_an_aof_that_is_cut_no_longer_counts_as_whole(tmp_path: Path) -> None:
+    manifest, _ = _log(tmp_path, SNAPSHOT, SET_A + b"garbage" + SET_B)
+    for name in ("a.aof.whole", "other.aof.whole"):
+        (tmp_path / name).touch()
+    assert _check(manifest, "--fix", "--yes").exit_code == 0
+    assert [note.name for note in tmp_path.glob("*.whole")] == ["other.aof.whole"]

@@ -1,7 +1,5 @@
 """The decisions that keep ``shardkv-admin`` from giving up data, as functions of a survey. No sockets."""
 
-from __future__ import annotations
-
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from unittest.mock import AsyncMock, Mock
@@ -65,7 +63,9 @@ def without(seen, names, sign=None, flags=("fail",)):
 def run(monkeypatch, module, surveys, line):
     """Run a command whose surveys are these, with the last one repeated. It fails if it connects to a node."""
     rest = list(surveys)
-    monkeypatch.setattr(module, "survey", AsyncMock(side_effect=lambda *_: rest.pop(0) if rest[1:] else rest[0]))
+    survey = AsyncMock(side_effect=lambda *_: rest.pop(0) if rest[1:] else rest[0])
+    for each in (module, change_options):
+        monkeypatch.setattr(each, "survey", survey)
     monkeypatch.setattr(trio, "open_tcp_stream", Mock(side_effect=AssertionError("it has begun to act")))
     result = CliRunner().invoke(main, [*line.split(), "--yes"], catch_exceptions=False)
     assert result.exit_code == 1, result.output
@@ -279,6 +279,12 @@ def test_a_copy_that_a_primary_waits_for_is_protected_even_if_it_is_down():
     assert [bool(why_irreplaceable(seen, node)) for node in seen.nodes[1:]] == [True, False]
 
 
+def test_without_quorum_a_lost_replica_calls_for_recover_only_if_its_primary_waits_for_it():
+    seen = but(AWAITED, "a1", quorum=False)
+    assert said(without(seen, "b1")).endswith("shardkv-admin recover a:1 --give-up b")
+    assert "recover" not in said(without(seen, "c1"))
+
+
 def test_a_running_copy_that_cannot_be_asked_may_have_data():
     seen = without(without(SHARD, "a1"), "b1", SignOfLife.ERROR_REPLY)
     assert "because its primary does not answer" in why_irreplaceable(seen, seen.nodes[1])
@@ -383,12 +389,11 @@ def test_quorum_durability_without_a_replica_is_not_healthy_without_a_warning():
         ),
     ],
 )
-def test_a_reason_comes_from_its_code_and_only_for_an_old_node_from_its_sentence(sentence, code, nodes):
-    old = {"shardkv_phase": "comparing", "shardkv_not_ready": sentence}
-    new = {"shardkv_not_ready": "in other words", "shardkv_not_ready_code": code, "shardkv_not_ready_nodes": nodes}
-    for reason in map(reason_in, (old, new)):
-        assert (reason.code.value, ",".join(reason.nodes)) == (code, nodes)
-    assert reason_in(old | {"shardkv_not_ready_code": "of-a-later-version"}).code is ReasonCode.NONE
+def test_a_reason_comes_from_its_code(sentence, code, nodes):
+    facts = {"shardkv_not_ready": sentence, "shardkv_not_ready_code": code, "shardkv_not_ready_nodes": nodes}
+    reason = reason_in(facts)
+    assert (reason, reason.code.value, ",".join(reason.nodes)) == (sentence, code, nodes)
+    assert reason_in(facts | {"shardkv_not_ready_code": "of-a-later-version"}).code is ReasonCode.NONE
 
 
 def test_a_primary_that_waits_only_for_replicas_is_confirmed():

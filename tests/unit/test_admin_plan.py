@@ -1,7 +1,5 @@
 """The plan of a new cluster: pure, so no sockets here."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 from itertools import groupby
@@ -11,7 +9,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from shardkv_cli.address import Address
 from shardkv_cli.planning.newborn import Place, newborn_files
-from shardkv_cli.planning.plan import ClusterPlan, Member, PlanError, arrange, plan
+from shardkv_cli.planning.plan import ClusterPlan, Member, PlanError, arrange, default_replicas, plan
+from shardkv_cli.planning.survival import survival
 from shardkv_cli.slots import SLOTS
 from shardkv_cli.survey.view import BUS_OFFSET
 
@@ -26,6 +25,23 @@ def member(number: int, host: str, bus_offset: int = BUS_OFFSET) -> Member:
 
 def members_on(*hosts: str) -> list[Member]:
     return [member(number, host) for number, host in enumerate(hosts)]
+
+
+@pytest.mark.parametrize(
+    ("hosts", "replicas", "said"),
+    [
+        ("aaa", 0, "All nodes are on one host"),
+        ("aabb", 1, "The loss of the host b stops the cluster"),
+        ("abc", 2, "The cluster will survive the loss of any one host."),
+        ("aaabbbccc", 2, "The cluster will survive the loss of any one host."),
+        ("abcde", 2, "The cluster will survive the loss of any one host."),
+        ("aaaaaaabc", 1, "The loss of the host a loses the only copy of a shard."),
+    ],
+)
+def test_replicas_go_to_other_hosts_by_default_and_the_plan_says_what_it_survives(hosts, replicas, said):
+    members = members_on(*hosts)
+    assert default_replicas(members) == replicas
+    assert next(survival(plan(members, replicas))).startswith(said)
 
 
 def allowed_by_hosts(hosts: list[str], count: int, replicas: int) -> bool:

@@ -1,14 +1,13 @@
 """``restore`` and live ``import`` turn every key of a snapshot into a RESTORE request."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from random import Random
 
 import pytest
-from shardkv_cli.commands.restore import restores_of
+from shardkv_cli.files.check_backup import verify
 from shardkv_cli.live.servers import PORTION_BYTES
 from shardkv_cli.live.snapshot import Restores
+from shardkv_cli.restoration.chosen_keys import ChosenKeys, KeyFilter, end_of
 
 from shardkv.config import Config
 from shardkv.persist.rdb.writer import Snapshot
@@ -35,7 +34,22 @@ def snapshot_of(kv: EngineClient, folder: Path) -> Path:
 
 
 def test_restore_keeps_the_keys_from_a_large_value_to_the_end_of_the_file(file: Path) -> None:
-    assert [(database, request[1]) for database, _, request in restores_of(file)] == [(0, b"large"), (1, b"last")]
+    chosen = ChosenKeys(file.parent, verify(file.parent).intact, KeyFilter())
+    assert [portion[:2] for portion in chosen.portions()] == [(0, [b"large"]), (1, [b"last"])]
+
+
+def test_restore_leaves_out_an_empty_value_as_a_server_does(tmp_path: Path) -> None:
+    empty_hash = b"\x10\x05empty\x07\x07\0\0\0\0\0\xff"
+    (tmp_path / "dump.rdb").write_bytes(b"REDIS0010" + empty_hash + b"\0\x01k\x01v\xff" + bytes(8))
+    chosen = ChosenKeys(tmp_path, verify(tmp_path).intact, KeyFilter())
+    assert (chosen.total, [portion.keys for portion in chosen.portions()]) == (1, [[b"k"]])
+
+
+def test_restore_keeps_a_blessing_and_still_knows_when_the_key_ends(tmp_path: Path) -> None:
+    expiry = b"\xfc" + (77).to_bytes(8, "little")
+    (tmp_path / "dump.rdb").write_bytes(b"REDIS0017" + expiry + b"\xf1\0\x01k\x01v\xff" + bytes(8))
+    [(_, _, [request])] = ChosenKeys(tmp_path, verify(tmp_path).intact, KeyFilter()).portions()
+    assert (b"\xf1\0\x01v" in request, end_of(request)) == (True, 77)
 
 
 def test_import_keeps_the_keys_from_a_large_value_to_the_end_of_the_file(file: Path) -> None:

@@ -1,7 +1,5 @@
 """Parsing node reports, and the findings of check. No sockets."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 
@@ -13,7 +11,7 @@ from shardkv_cli.advice.findings import Finding
 from shardkv_cli.commands.check import document, summary
 from shardkv_cli.exits import Failure, run
 from shardkv_cli.slots import show_ranges, to_ranges
-from shardkv_cli.survey.asking import awaited_in
+from shardkv_cli.survey.node_info import awaited_in
 from shardkv_cli.survey.reports import AnsweringNode, NodeReport, SilentNode, Survey, in_order
 from shardkv_cli.survey.tables import durability_of, slot_bar
 from shardkv_cli.survey.view import NodeLine, keys_in, parse_info, parse_nodes, signature

@@ -1,7 +1,5 @@
 """The AOF on a faulty disk: no guaranteed write is lost, at any crash point or disk error."""
 
-from __future__ import annotations
-
 import shutil
 import threading
 from collections.abc import Callable
@@ -79,11 +77,11 @@ class Story:
                 logged.kv("RPUSH", "list", self._number)
             self.history.append(logged.digest())
             self._ask_waitaof(logged)
-            logged.log.writer.commit()
+            logged.log.syncer.start()
             if promised and not self._power:
                 self.promised = len(self.history) - 1
             if self._number % 4 == 1:
-                trio.run(_sync, logged)
+                logged.a_second_later()
             self._ask_waitaof(logged)
 
     def _ask_waitaof(self, logged: Logged) -> None:
@@ -144,11 +142,10 @@ def _crash_at_steps(tmp_path: Path, policy: str, power: bool, preamble: bool, fi
         found.log.rewrite()
         found.children.finish()
         found.log.close()
-        trio.run(_sync, found)  # This closes the file from before the rewrite.
         again = _recovered(folder, preamble)
         assert again.kv("GET", "after") == "the crash"
         again.log.close()
-        assert len(list((folder / "appendonlydir").iterdir())) == 4  # with the manifest and the lock
+        assert len(list((folder / "appendonlydir").iterdir())) == 5  # with the manifest, the record and the lock
 
 
 # ---- a disk that is full
@@ -184,25 +181,46 @@ def _recovered_elsewhere(folder: Path, copy: Path) -> Logged:
     return Logged(copy, Disk())
 
 
-def test_under_always_a_full_disk_ends_the_node_before_a_reply_leaves(tmp_path: Path) -> None:
+def _assert_only_unsynced_writes_are_hidden(logged: Logged, reason: str) -> None:
+    assert logged.log.writer.synced.is_behind
+    for request in ("SET c 3", "GET b", "MGET a b", "DBSIZE"):
+        with pytest.raises(ReplyError, match=f"MISCONF Errors writing to the AOF file: {reason}"):
+            logged.do(*request.split())
+    assert logged.do("GET", "a") == "1"
+    assert "aof_last_write_status:err" in str(logged.do("INFO"))
+
+
+def test_under_always_a_write_to_a_full_disk_is_hidden_until_there_is_room(tmp_path: Path) -> None:
     disk = FaultyDisk(Random(0))
     logged = Logged(tmp_path, disk, "always")
     logged.do("SET", "a", 1)
     disk.full = True
-    with pytest.raises(Crash):
-        logged.do("SET", "b", 2)
-    assert logged.gone
-    assert "Can't recover from AOF write error when the AOF fsync policy is 'always'. Exiting..." in logged.told
-    assert _recovered(tmp_path, True).kv("KEYS", "*") == ["a"]
+    logged.do("SET", "b", 2)
+    _assert_only_unsynced_writes_are_hidden(logged, "No space left")
+    assert _recovered_elsewhere(tmp_path, tmp_path / "early").kv("KEYS", "*") == ["a"]
+    disk.full = False
+    logged.log.writer.commit(force=True)
+    logged.log.syncer.start()
+    assert not logged.log.writer.synced.is_behind
+    assert _recovered_elsewhere(tmp_path, tmp_path / "late").kv("GET", "b") == logged.do("GET", "b") == "2"
 
 
-def test_under_always_a_sync_that_fails_ends_the_node_before_a_reply_leaves(tmp_path: Path) -> None:
+def test_under_always_a_write_whose_fsync_has_failed_is_hidden_until_a_rewrite_has_it(tmp_path: Path) -> None:
     disk = FaultyDisk(Random(0))
     logged = Logged(tmp_path, disk, "always")
+    logged.do("SET", "a", 1)
     disk.unsyncable = True
-    with pytest.raises(Crash):
-        logged.do("SET", "b", 2)
-    assert any(line.startswith("Can't persist AOF for fsync error") for line in logged.told)
+    logged.do("SET", "b", 2)
+    _assert_only_unsynced_writes_are_hidden(logged, "Input/output error")
+    disk.unsyncable = False
+    logged.a_second_later()
+    assert logged.log.state.scheduled
+    logged.log.rewrite()
+    _assert_only_unsynced_writes_are_hidden(logged, "Input/output error")
+    logged.children.finish()
+    assert logged.do("GET", "b") == "2"
+    assert logged.do("SET", "c", 3) == "OK"
+    assert not logged.log.writer.synced.is_behind
 
 
 def test_a_rewrite_that_finds_no_room_leaves_the_log_as_it_is(tmp_path: Path) -> None:
@@ -253,17 +271,12 @@ def test_a_file_that_was_left_and_cannot_be_synced_does_not_refuse_writes_for_ev
     logged.do("SET", "a", 1)
     logged.log.rewrite()
     disk.unsyncable = True
-    trio.run(_sync, logged)
+    logged.a_second_later()
     with pytest.raises(ReplyError, match="MISCONF Errors writing to the AOF file: Input"):
         logged.do("SET", "b", 2)
     disk.unsyncable = False
-    trio.run(_sync, logged)
+    logged.a_second_later()
     assert logged.do("SET", "b", 2) == "OK"
-
-
-async def _sync(logged: Logged) -> None:
-    logged.log.writer.flushing._last = 0.0  # a second later
-    await logged.log.writer.sync_in_background()
 
 
 def test_under_everysec_a_failed_fsync_refuses_writes_until_it_works_and_triggers_a_rewrite(
@@ -273,13 +286,40 @@ def test_under_everysec_a_failed_fsync_refuses_writes_until_it_works_and_trigger
     logged = Logged(tmp_path, disk, "everysec")
     logged.do("SET", "a", 1)
     disk.unsyncable = True
-    trio.run(_sync, logged)
+    logged.a_second_later()
     with pytest.raises(ReplyError, match="MISCONF Errors writing to the AOF file: Input"):
         logged.do("SET", "b", 2)
     disk.unsyncable = False
-    trio.run(_sync, logged)
+    logged.a_second_later()
     assert logged.do("SET", "b", 2) == "OK"
     assert logged.kv.engine.readiness.aof.scheduled
+
+
+@pytest.mark.parametrize("occasion", ["start", "rewrite"])
+def test_an_incremental_file_that_the_manifest_does_not_list_is_kept_aside(tmp_path: Path, occasion: str) -> None:
+    logged = Logged(tmp_path, Disk())
+    logged.do("SET", "deleted", 1)
+    old = (tmp_path / "appendonlydir/appendonly.aof.1.incr.aof").read_bytes()
+    logged.do("DEL", "deleted")
+    if occasion == "start":
+        logged.log.close()
+        (tmp_path / "appendonlydir/appendonly.aof.manifest").write_text("file appendonly.aof.1.base.rdb seq 1 type b\n")
+    (unlisted := tmp_path / f"appendonlydir/appendonly.aof.{1 if occasion == 'start' else 2}.incr.aof").write_bytes(old)
+    if occasion == "start":
+        logged = Logged(tmp_path, Disk())
+    else:
+        logged.log.rewrite()
+    logged.do("SET", "new", 1)
+    assert _recovered_elsewhere(tmp_path, tmp_path / "copy").kv("KEYS", "*") == ["new"]
+    assert [path.read_bytes() for path in tmp_path.glob(f"replaced-data/*/{unlisted.name}")] == [old]
+
+
+def test_a_start_deletes_only_the_temporary_base_of_its_own_aof(tmp_path: Path) -> None:
+    Logged(tmp_path, FaultyDisk(Random(0))).log.rewrite()
+    (own,) = tmp_path.glob("appendonlydir/temp-*")
+    (neighbours := own.with_name(own.name.replace("appendonly", "appendonly.port-7001"))).touch()
+    Logged(tmp_path, FaultyDisk(Random(0)))
+    assert list(tmp_path.glob("appendonlydir/temp-*")) == [neighbours]
 
 
 # ---- WAITAOF
@@ -311,7 +351,7 @@ def test_waitaof_confirms_a_write_after_the_next_fsync(
         logged.kv.taken()
         logged.log.writer.commit()
         assert not logged.is_confirmed()
-        trio.run(_sync, logged)
+        logged.a_second_later()
         other("INCR", "later")
         assert logged.is_confirmed()
 
@@ -323,13 +363,13 @@ def test_an_fsync_does_not_confirm_a_write_that_came_while_it_ran(tmp_path: Path
         def sync(self, descriptor: int) -> None:
             super().sync(descriptor)
             if self.meanwhile is not None:
-                trio.from_thread.run_sync(self.meanwhile)
+                self.meanwhile()
 
     disk = BusyDisk(Random(0))
     logged = Logged(tmp_path, disk, "everysec")
     logged.do("SET", "a", 1)
     disk.meanwhile = lambda: (logged.kv("SET", "b", 2), logged.log.writer.commit(force=True))
-    trio.run(_sync, logged)
+    logged.a_second_later()
     assert not logged.is_confirmed()
 
 
@@ -341,12 +381,12 @@ def test_after_a_failed_fsync_only_a_later_rewrite_confirms_a_write(tmp_path: Pa
     logged.do("SET", "a", 1)
     disk.unsyncable = True
     if in_background:
-        trio.run(_sync, logged)
+        logged.a_second_later()
     else:
-        logged.log.writer.sync_now()
+        logged.log.syncer.sync_now()
     assert logged.log.state.sync_fault
     disk.unsyncable = False
-    trio.run(_sync, logged)
+    logged.a_second_later()
     logged.children.finish()
     assert not logged.is_confirmed()
     logged.log.rewrite()
@@ -415,7 +455,7 @@ def test_writes_go_on_while_a_base_is_installed_and_are_confirmed_only_in_files_
     else:
         logged.log.rewrite()
     trio.run(install)
-    assert len(list((tmp_path / "appendonlydir").iterdir())) == 3
+    assert len(list((tmp_path / "appendonlydir").iterdir())) == 4
     assert _recovered(tmp_path, True).kv("GET", "a") == "2"
 
 

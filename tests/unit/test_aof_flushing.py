@@ -1,55 +1,35 @@
 """When the AOF is written, fsynced and rewritten."""
 
-from __future__ import annotations
-
 import pytest
 
-from shardkv.persist.aof.flushing import ALWAYS, EVERYSEC, INTERVAL, PATIENCE, SLOW_SYNC, Flushing, Sync
+from shardkv.persist.aof.flushing import ALWAYS, EVERYSEC, INTERVAL, PATIENCE, SLOW_SYNC, Flushing
 from shardkv.persist.aof.state import FAILURES_MAX, AofState
 
 
-def test_always_brings_what_is_written_to_disk_at_once() -> None:
-    flushing = Flushing()
-    assert flushing.sync(ALWAYS, 10.0, paused=False) is Sync.NO
-    flushing.size += 5
-    assert flushing.sync(ALWAYS, 10.0, paused=False) is Sync.NOW
-    flushing.synced_all(10.0)
-    assert flushing.sync(ALWAYS, 10.0, paused=False) is Sync.NO
-
-
-def test_everysec_does_so_aside_once_a_second() -> None:
+@pytest.mark.parametrize("policy", [ALWAYS, EVERYSEC])
+def test_an_fsync_has_its_turn_once_a_second(policy: str) -> None:
     flushing = Flushing()
     flushing.size += 5
-    assert flushing.sync(EVERYSEC, 10.0, paused=False) is Sync.ASIDE
+    assert flushing.may_sync(policy, 10.0)
     flushing.began(10.0)
     flushing.size += 5
-    assert flushing.sync(EVERYSEC, 10.5, paused=False) is Sync.NO
-    flushing.ended(ok=True)
+    assert not flushing.may_sync(policy, 10.0 + INTERVAL)
+    flushing.ended(0.01, ok=True)
     assert flushing.synced == 5
-    assert flushing.sync(EVERYSEC, 10.5, paused=False) is Sync.NO
-    assert flushing.sync(EVERYSEC, 10.0 + INTERVAL, paused=False) is Sync.ASIDE
+    assert not flushing.may_sync(policy, 10.5)
+    assert flushing.may_sync(policy, 10.0 + INTERVAL)
 
 
-def test_a_failed_fsync_is_retried_without_new_writes() -> None:
+def test_a_failed_fsync_covers_nothing() -> None:
     flushing = Flushing()
     flushing.size += 5
     flushing.began(10.0)
-    flushing.ended(ok=False)
+    flushing.ended(0.01, ok=False)
     assert flushing.synced == 0
-    assert flushing.sync(EVERYSEC, 11.0, paused=False) is Sync.ASIDE
 
 
 def test_no_leaves_it_to_the_kernel() -> None:
-    flushing = Flushing()
-    flushing.size += 5
-    assert flushing.sync("no", 10.0, paused=False) is Sync.NO
-
-
-@pytest.mark.parametrize("policy", [ALWAYS, EVERYSEC])
-def test_no_fsync_runs_while_fsyncs_are_paused(policy: str) -> None:
-    flushing = Flushing()
-    flushing.size += 5
-    assert flushing.sync(policy, 10.0, paused=True) is Sync.NO
+    assert not Flushing().may_sync("no", 10.0)
 
 
 def test_a_write_waits_only_for_a_slow_fsync_or_for_the_one_after_it() -> None:
@@ -58,15 +38,7 @@ def test_a_write_waits_only_for_a_slow_fsync_or_for_the_one_after_it() -> None:
         flushing.began(now)
         assert flushing.may_write(EVERYSEC, now + 0.005) == may_write
         assert seconds < SLOW_SYNC or not flushing.may_write(EVERYSEC, now + SLOW_SYNC)
-        flushing.returned(seconds)
-        flushing.ended(ok=True)
-
-
-def test_the_write_of_a_slow_request_does_not_wait_for_an_fsync_that_has_returned_meanwhile() -> None:
-    flushing = Flushing()
-    flushing.began(10.0)
-    flushing.returned(0.01)
-    assert flushing.may_write(EVERYSEC, 15.0)
+        flushing.ended(seconds, ok=True)
 
 
 def test_a_write_waits_for_the_thread_for_two_seconds_and_no_longer() -> None:
@@ -80,7 +52,7 @@ def test_a_write_waits_for_the_thread_for_two_seconds_and_no_longer() -> None:
     assert flushing.may_write(EVERYSEC, 10.1 + PATIENCE)
     assert flushing.delayed == 1
     assert not flushing.may_write(EVERYSEC, 12.2)
-    flushing.ended(ok=True)
+    flushing.ended(0.01, ok=True)
     assert flushing.may_write(EVERYSEC, 12.3)
 
 
@@ -97,7 +69,7 @@ def test_another_file_begins_on_disk() -> None:
     flushing.began(9.0)
     flushing.open(70)
     assert flushing.may_write(EVERYSEC, 10.1)
-    flushing.ended(ok=True)
+    flushing.ended(0.01, ok=True)
     assert (flushing.size, flushing.synced) == (70, 70)
 
 
@@ -170,3 +142,8 @@ def test_writes_are_refused_while_the_log_cannot_be_written() -> None:
     assert state.refusal == "MISCONF Errors writing to the AOF file: No space left on device"
     state.enabled = False
     assert state.refusal is None
+
+
+def test_a_rewrite_that_clients_wait_for_is_tried_again_within_seconds() -> None:
+    state = AofState(failures=10, lasting_fault="Input/output error")
+    assert [state.limited(now) for now in (1000, 1001, 1010)] == [True, True, False]

@@ -1,11 +1,11 @@
 """Postponed AOF data is counted and written later."""
 
-from __future__ import annotations
-
 import re
+import select
 import threading
 from pathlib import Path
 
+import pytest
 from shardkv_node.disk import aof_writer
 from shardkv_node.disk.durable_files import Disk
 from shardkv_node.process.clock import stopwatch
@@ -38,9 +38,34 @@ def test_a_write_that_waits_for_a_slow_fsync_holds_the_node_up_only_briefly(tmp_
     logged.do("SET", "second", 2)
     assert written(tmp_path) == before
     is_free.set()
-    flushing.ended(ok=True)
+    flushing.ended(0.01, ok=True)
     logged.do("SET", "third", 3)
     assert re.findall(b"first|second|third", written(tmp_path)) == [b"first", b"second", b"third"]
+
+
+def test_the_write_of_a_slow_request_does_not_wait_for_an_fsync_that_has_ended_meanwhile(tmp_path: Path) -> None:
+    logged, results = Logged(tmp_path, Disk(), policy="everysec"), []
+    logged.log.syncer.thread.watch = results.append
+    logged.do("SET", "a", 1)
+    logged.a_second_later()
+    assert select.select(results, [], [], 60)[0]
+    logged.log.writer.flushing.slow_from = 0.0
+    logged.do("SET", "b", 2)
+    assert written(tmp_path).endswith(b"b\r\n$1\r\n2\r\n")
+
+
+@pytest.mark.parametrize("policy", ["always", "everysec"])
+def test_no_fsync_runs_and_no_reply_waits_while_fsyncs_are_paused(tmp_path: Path, policy: str) -> None:
+    logged = Logged(tmp_path, Disk(), policy)
+    logged.kv("CONFIG", "SET", "no-appendfsync-on-rewrite", "yes")
+    logged.log.rewrite()
+    logged.do("SET", "a", 1)
+    logged.a_second_later()
+    assert not logged.is_confirmed()
+    assert not logged.log.writer.synced.is_behind
+    logged.children.finish()
+    logged.a_second_later()
+    assert logged.is_confirmed()
 
 
 def test_a_pending_fsync_is_counted_in_info(tmp_path: Path) -> None:
@@ -59,7 +84,7 @@ def test_a_pending_fsync_is_counted_in_info(tmp_path: Path) -> None:
     logged.do("SET", "c", 3)
     assert buffered() == "aof_buffer_length:54"
     assert b"b\r\n" not in written(tmp_path)
-    writer.flushing.ended(ok=True)
+    writer.flushing.ended(0.01, ok=True)
     logged.do("SET", "d", 4)
     assert buffered() == "aof_buffer_length:0"
     assert written(tmp_path).endswith(

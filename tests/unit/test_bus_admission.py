@@ -1,13 +1,11 @@
 """Without a secret, the bus admits new nodes by their password, and members by their id."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from random import Random
 
 import pytest
 
-from shardkv.cluster.bus.handshake import PASSWORD_VERSION, Handshake, Role
+from shardkv.cluster.bus.handshake import Handshake, Role
 from shardkv.cluster.bus.messages import Meet, Ping
 from shardkv.cluster.effects import Connect, Disconnect, Send
 from shardkv.cluster.events import Credential, LinkLost, LinkUp, Ordered, Received, Tick
@@ -19,7 +17,7 @@ from shardkv.cluster.topology.view import ClusterView
 from tests.unit.bus_peers import meet
 from tests.unit.searching_node import ME, OTHER, START, STRANGER, pong
 
-PROVEN, MISSING, UNSUPPORTED = Credential.PROVEN, Credential.MISSING, Credential.UNSUPPORTED
+PROVEN, MISSING = Credential.PROVEN, Credential.MISSING
 
 
 @pytest.mark.parametrize(
@@ -42,12 +40,6 @@ def test_both_sides_learn_whether_they_share_a_password(dialers, acceptors, seen
         assert acceptor.unsealer.unseal(dialer.sealer.seal(b"ping")) == b"ping"
 
 
-def test_an_earlier_release_is_not_asked_for_a_proof():
-    dialer = Handshake(Role.DIALER, b"d" * 32, passwords=[b"one"])
-    meet(dialer, Handshake(Role.ACCEPTOR, b"a" * 32, version=PASSWORD_VERSION - 1))
-    assert dialer.credential is UNSUPPORTED
-
-
 @pytest.fixture
 def machine():
     """It knows one member, to which link 1 is being dialled."""
@@ -68,13 +60,13 @@ def is_answered(machine, message, credential, after=0.0):
 @pytest.mark.parametrize("kind", [Meet, Ping])
 @pytest.mark.parametrize("credential", list(Credential))
 def test_an_unknown_node_is_heard_only_with_a_proof(machine, kind, credential):
-    admitted = credential not in (MISSING, UNSUPPORTED)
+    admitted = credential is not MISSING
     assert is_answered(machine, kind(replace(pong(STRANGER).header, bus_port=17009)), credential) == admitted
     assert len(machine.view.nodes) == 2 + (admitted and kind is Meet)
 
 
-@pytest.mark.parametrize(("credential", "greeted"), [(PROVEN, True), (UNSUPPORTED, True), (MISSING, False)])
-def test_cluster_meet_admits_an_earlier_release_but_no_wrong_password(machine, credential, greeted):
+@pytest.mark.parametrize(("credential", "greeted"), [(PROVEN, True), (MISSING, False)])
+def test_cluster_meet_admits_no_node_with_a_wrong_password(machine, credential, greeted):
     machine.handle(Ordered(MeetNode("10.0.0.9", 7000, 17000), 1), START)
     [dial] = [effect for effect in machine.handle(Tick(), START) if isinstance(effect, Connect)]
     effects = machine.handle(LinkUp(dial.link, credential), START)
@@ -82,11 +74,10 @@ def test_cluster_meet_admits_an_earlier_release_but_no_wrong_password(machine, c
     assert len(machine.view.nodes) == 2 + greeted
 
 
-@pytest.mark.parametrize("credential", [MISSING, UNSUPPORTED])
-def test_a_member_needs_no_proof(machine, credential):
+def test_a_member_needs_no_proof(machine):
     machine.handle(LinkUp(1, PROVEN), START)
     machine.handle(LinkLost(1), START)  # it restarts with another password
-    assert is_answered(machine, Ping(pong(OTHER).header), credential)
+    assert is_answered(machine, Ping(pong(OTHER).header), MISSING)
 
 
 @pytest.mark.parametrize(("renewed", "answered"), [(PROVEN, False), (MISSING, True)])

@@ -1,7 +1,5 @@
 """Links between real buses on the loopback, and the driver that stands between a bus and its machine."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 from functools import partial
@@ -41,8 +39,8 @@ def test_two_nodes_talk_both_ways_on_one_link(secret: bytes) -> None:
             first = b.events[0]
             assert isinstance(first, Received)
             assert (first.link, first.peer_ip, first.local_ip) == (-1, HOST, HOST)
-            b.bus.send(-1, AuthAck(header("b")))
-            await until(lambda: a.heard() == [AuthAck(header("b"))])
+            b.bus.send(-1, AuthAck(header("b"), 0.0, 1, 1.0))
+            await until(lambda: a.heard() == [AuthAck(header("b"), 0.0, 1, 1.0)])
             (to,), (back,) = a.bus.statistics().links, b.bus.statistics().links
             assert (to.direction, to.node, to.events, to.send_buffer_used) == ("to", "b", "r", 0)
             assert (back.direction, back.node) == ("from", "a")

@@ -1,19 +1,15 @@
 """Probes and pub/sub links between real buses, through a TCP proxy whose connections can get stuck."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
-from functools import partial
 
 import pytest
 import trio
-from shardkv_node.cluster import bus, pubsub_links
+from shardkv_node.cluster import pubsub_links
 from shardkv_node.cluster.bus_links import BusLimits
 from shardkv_node.cluster.send_window import SMALLEST, SendWindow
 
-from shardkv.cluster.bus.handshake import Handshake
 from shardkv.cluster.bus.messages import Ping, Publish
 from shardkv.cluster.bus.probes import schedule_of
 from shardkv.cluster.events import LinkLost, LinkUp, Received
@@ -111,31 +107,13 @@ def test_a_stuck_link_ends_at_the_limit_which_waits_for_a_busy_peer(excused):
             proxy.stuck.add(0)
             check(a, SCHEDULE.probe)
             check(a, excused, is_excused=True)
-            check(a, SCHEDULE.patience - 1)
+            check(a, SCHEDULE.close - SCHEDULE.probe - 1)
             assert not a.bus._links[1].scope.cancel_called
             check(a)
             await until(lambda: a.events[-1] == LinkLost(1))
 
     trio.run(main)
     assert SCHEDULE.close == TIMEOUT + 4
-
-
-def test_an_older_peer_gets_neither_a_probe_nor_a_pubsub_link(monkeypatch):
-    monkeypatch.setattr(bus, "Handshake", partial(Handshake, version=9))
-
-    async def main():
-        async with linked() as (a, b, proxy):
-            sent = a.bus.statistics().bytes_sent
-            check(a, 3 * SCHEDULE.close)
-            assert a.bus.statistics().bytes_sent == sent
-            publish(a, range(100))
-            await until(lambda: numbers_at(b) == list(range(100)))
-            assert len(proxy.carried) == 1
-            monkeypatch.setattr(bus, "seconds_unanswered", lambda fd: SCHEDULE.patience)
-            check(a)
-            await until(lambda: a.events[-1] == LinkLost(1))
-
-    trio.run(main)
 
 
 @pytest.mark.parametrize("secret", [b"", SECRET])

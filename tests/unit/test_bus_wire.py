@@ -1,7 +1,5 @@
 """Bus frames and the handshake: what is read, what is ignored, what is refused and why."""
 
-from __future__ import annotations
-
 import resource
 from dataclasses import dataclass
 from enum import Enum
@@ -245,7 +243,7 @@ def test_versions_agree_on_the_newest_that_both_speak() -> None:
     future = frame(msgpack.packb((VERSION + 2, 1, VERSION + 2, VERSION + 2, b"f" * 32, False, ())))
     late = Handshake(Role.ACCEPTOR, b"a" * 32)
     late.feed(future)
-    assert "are incompatible" in (late.fault or "")
+    assert "is too old" in (late.fault or "")
 
 
 def test_bytes_after_the_handshake_belong_to_the_link() -> None:

@@ -1,7 +1,5 @@
 """CLUSTER commands at one node: what they change, and the exact words with which they are refused."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 
@@ -171,5 +169,6 @@ def test_votes_that_come_to_a_replica_that_was_held_up_are_void(delay: float, wi
         header = Header(
             *(voter.id, epoch, 0, pack_bitmap(voter.slots), None, 0, "", 7000, 0, 17000, MASTER, 0, True, "", "", "")
         )
-        machine.handle(Received(question.link, AuthAck(header), "127.0.0.1", "127.0.0.1"), 101.0 + delay)
+        vote = AuthAck(header, question.message.sent, epoch, question.message.seconds)
+        machine.handle(Received(question.link, vote, "127.0.0.1", "127.0.0.1"), 101.0 + delay)
     assert machine.view.me.is_primary == wins

@@ -1,7 +1,5 @@
 """The grammars of redis.conf and of the command line."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -9,7 +7,8 @@ from hypothesis import strategies as st
 from shardkv.config import ConfigFault
 from shardkv.config.cmdline import parse
 from shardkv.config.conffile import read
-from shardkv.config.quoting import quote, split_words, to_text
+from shardkv.config.quoting import quote, split_words
+from shardkv.utf8 import to_text
 
 FILES = {"more.conf": "hz 20\n# x\n", "ring.conf": "include ring.conf\n", "deep.conf": "include more.conf\nport 5\n"}
 

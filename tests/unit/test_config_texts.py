@@ -1,15 +1,13 @@
 """Text files as editors on all systems save them."""
 
-from __future__ import annotations
-
 import codecs
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shardkv.config.quoting import to_bytes
 from shardkv.config.texts import encoding_warning, read_text
+from shardkv.utf8 import to_bytes
 
 TEXT = "port 7000\nrequirepass straße\n"
 

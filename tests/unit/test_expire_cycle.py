@@ -1,7 +1,5 @@
 """The active expire cycle removes only expired keys and keeps to its time budget."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from hypothesis import given, settings
@@ -110,4 +108,20 @@ def test_nothing_that_expires_costs_nothing() -> None:
 def test_the_mean_time_left_is_learnt() -> None:
     cycle = ExpireCycle(filled({b"a": NOW + 500}))
     cycle.step(NOW, remove, never)
-    assert cycle.average_ttl == 500
+    assert (cycle.average_ttl(NOW), cycle.average_ttl(NOW + 100)) == (500, 400)
+
+
+@given(times=TIMES)
+def test_no_slot_is_visited_until_the_earliest_expiry_or_a_change(times: dict[bytes, int | None]) -> None:
+    database = filled({name: at and at + 100 for name, at in times.items()} | {b"first": NOW + 90})
+    cycle = ExpireCycle(database)
+    cycle.step(NOW, remove, never)
+    walked = cycle.walked
+    assert cycle.step(NOW + 90, remove, budget(0))
+    assert cycle.walked == walked
+    cycle.step(NOW + 91, remove, never)
+    assert database.get(b"first") is None
+    database.put(b"new", b"v")
+    database.expire_at(b"new", NOW + 91)
+    cycle.step(NOW + 92, remove, never)
+    assert database.get(b"new") is None

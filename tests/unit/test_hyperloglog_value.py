@@ -1,7 +1,5 @@
 """HyperLogLog strings: both shapes of the registers against a plain list of them."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -64,7 +62,7 @@ def test_dense_registers_are_packed_and_unpacked(some: list[int]) -> None:
     assert unpack_dense(pack_dense(registers)) == registers
     assert sum(histogram(registers)) == REGISTERS
     other = registers[::-1]
-    assert greatest(registers, other) == bytes(map(max, registers, other))
+    assert greatest(registers, other) == bytes(map(max, registers, other, strict=False))
 
 
 @given(st.lists(st.binary(max_size=20), max_size=50), st.integers(16, 200))

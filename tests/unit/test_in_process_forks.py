@@ -1,7 +1,5 @@
 """In a worker process, a control acts on the engine that the clients talk to."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import threading
@@ -141,7 +139,7 @@ has_turn.wait()
 
 
 def test_an_engine_has_no_thread_during_a_fork():
-    """Python 3.13 warns of any thread that it finds after the hooks. Here the last hook counts them, without any
+    """Python warns of any thread that it finds after the hooks. Here the last hook counts them, without any
     Python code."""
     code = """
 import os, sys, threading, time, shardkv

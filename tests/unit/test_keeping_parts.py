@@ -1,7 +1,5 @@
 """How a keeper interprets node reports, and what it logs. No real nodes."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from functools import partial
@@ -270,6 +268,18 @@ def test_the_cluster_files_of_nodes_that_have_run_are_kept(tmp_path: Path) -> No
         file.write_text("the node's own")
     create_files(plan().plan, plan(), Access(), None)
     assert {file.read_text() for file in files} == {"the node's own"}
+
+
+def test_a_new_cluster_overwrites_no_node_whose_first_neighbour_is_gone(tmp_path: Path) -> None:
+    plan = partial(plan_home, Shape(3, 1, 0), 7000, tmp_path, [], ["shardkv-node"], joins=False)
+    for _ in range(2):  # A start that was interrupted before its last file starts over.
+        create_files(plan().plan, plan(), Access(), None)
+        (tmp_path / "7000" / "nodes.conf").unlink()
+    (tmp_path / "7001" / "dump.rdb").touch()
+    before = (tmp_path / "7001" / "nodes.conf").read_text()
+    with pytest.raises(Failure, match="give --port 7001"):
+        create_files(plan().plan, plan(), Access(), None)
+    assert (tmp_path / "7001" / "nodes.conf").read_text() == before
 
 
 def test_an_unusable_folder_is_reported_in_one_line(tmp_path: Path) -> None:

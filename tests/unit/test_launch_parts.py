@@ -1,7 +1,5 @@
 """The launcher's pure parts, its secret, and how it knows its own processes. No node is started here."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal
@@ -192,6 +190,15 @@ def test_a_secret_behind_a_link_is_refused(tmp_path: Path) -> None:
     (tmp_path / "cluster-secret").symlink_to("/etc/hostname")
     with pytest.raises(Failure, match="cannot be read"):
         cluster_secret(tmp_path)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="it needs /proc")
+def test_a_process_is_identified_where_proc_has_only_processes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """systemd's ``ProcSubset=pid`` hides /proc/stat, which has the time of the boot."""
+    pid, usual = os.getpid(), identify(os.getpid())
+    (tmp_path / str(pid)).symlink_to(f"/proc/{pid}")
+    monkeypatch.setattr("psutil.PROCFS_PATH", str(tmp_path))
+    assert identify(pid) == usual is not None
 
 
 def test_a_process_is_identified_by_pid_and_start_time_so_no_other_is_signalled() -> None:

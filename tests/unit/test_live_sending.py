@@ -1,12 +1,10 @@
 """Whether the target has done what the source did."""
 
-from __future__ import annotations
-
 import pytest
 from shardkv_cli.client import Reply
 from shardkv_cli.exits import Failure
 from shardkv_cli.live.changes import LIBRARIES, Cutter, UnsupportedChange
-from shardkv_cli.live.definitions import batches_of
+from shardkv_cli.live.keyless_requests import batches_of
 from shardkv_cli.live.sending import agrees, batch_of
 
 from shardkv.errors import ReplyError

@@ -1,12 +1,10 @@
 """Non-blocking hostname resolution."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from itertools import count
 from socket import gaierror
 from threading import Event
-from typing import Any, TypeAlias
+from typing import Any
 
 import pytest
 import trio
@@ -14,7 +12,7 @@ from shardkv_node.cluster import name_servers
 from shardkv_node.cluster.name_servers import NameServers
 from shardkv_node.process.resolver import CURRENT_SECONDS, Resolver
 
-Story: TypeAlias = Callable[[NameServers, trio.MemoryReceiveChannel[Any]], Awaitable[None]]
+type Story = Callable[[NameServers, trio.MemoryReceiveChannel[Any]], Awaitable[None]]
 
 
 def play(monkeypatch: pytest.MonkeyPatch, answer: Callable[[str], list[str]], story: Story) -> None:

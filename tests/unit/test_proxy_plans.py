@@ -1,14 +1,11 @@
 """The proxy's plans with scripted replies: which requests go where, and how replies are merged."""
 
-from __future__ import annotations
-
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from random import Random
 
 import pytest
 
-from shardkv.cluster.proxy.division import Division, divide, divided
-from shardkv.cluster.proxy.earlier_releases import Move, move, split_transaction
+from shardkv.cluster.proxy.division import divide, divided
 from shardkv.cluster.proxy.pipelines import Piped, pipeline
 from shardkv.cluster.proxy.plans import by_body, count_all, keys, random_key
 from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Verdict, enclose, judge, node_named
@@ -256,35 +253,3 @@ def test_a_transaction_does_not_run_where_the_watch_is_void() -> None:
     requests = [[b"GET", b"a"]]
     assert carry_out(watched_transaction(requests, "high", b"*-1\r\n"), answers(MOVED))[0] == b"*-1\r\n"
     assert carry_out(watched_transaction(requests, "high", b"*-1\r\n"), answers(b""))[0] == b"*-1\r\n"
-
-
-def whole(words: Sequence[bytes], slot: int) -> Division:
-    return Division([(slot, words)], lambda replies: replies[0])
-
-
-def test_each_slots_part_of_a_transaction_is_atomic() -> None:
-    parted = divide(TABLE["mget"], [b"MGET", b"b", b"a"])
-    assert parted is not None
-    requests = [whole([b"INCR", b"a"], A), whole([b"INCR", b"b"], B), parted]
-    told = answers(b"*0\r\n", array(1, [b"1"]), array(2, [b"2"]))
-    reply, steps = carry_out(split_transaction(requests, ["high"], b"*-1\r\n"), told)
-    assert reply == array(1, 2, [b"2", b"1"])
-    assert steps == [
-        ["high: MULTI; EXEC"],
-        ["a: MULTI; INCR a; MGET a; EXEC", "b: MULTI; INCR b; MGET b; EXEC"],
-    ]
-    assert carry_out(split_transaction(requests, ["high"], b"*-1\r\n"), answers(b"*-1\r\n"))[0] == b"*-1\r\n"
-
-
-def test_a_move_is_undone_if_another_client_popped_the_element() -> None:
-    wish = Move(b"a", A, True, b"b", B, False)
-    plan = move(wish, Timeout("lmove", [b"LMOVE"], lambda: 0.0), b"$-1\r\n")
-    reply, steps = carry_out(plan, answers(b"$1\r\nx\r\n", b":1\r\n", b":0\r\n", b":1\r\n", b"$-1\r\n"))
-    assert reply == b"$-1\r\n"
-    assert [step[0] for step in steps] == [
-        "a: LINDEX a 0",
-        "b: RPUSH b x",
-        "a: LREM a 1 x",
-        "b: LREM b -1 x",
-        "a: LINDEX a 0",
-    ]

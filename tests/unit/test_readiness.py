@@ -1,7 +1,5 @@
 """Each part adds and removes its own reason for checks, and the node skips them while there is none."""
 
-from __future__ import annotations
-
 from itertools import permutations
 
 import pytest
@@ -22,7 +20,7 @@ CAUSES = {
 @pytest.mark.parametrize(("first", "second"), list(permutations(CAUSES, 2)), ids=lambda reason: reason.name)
 def test_removing_one_reason_leaves_the_other(first: CheckReason, second: CheckReason) -> None:
     kv = EngineClient()
-    kv("CONFIG", "SET", "replica-ignore-maxmemory", "no")
+    kv("CONFIG", "SET", "replica-ignore-maxmemory", "no", "replica-serve-stale-data", "yes")
     readiness, clients = kv.engine.readiness, {first: kv.other(), second: kv.other()}
     for reason, step, left in (
         (first, 0, {first}),
@@ -37,6 +35,8 @@ def test_removing_one_reason_leaves_the_other(first: CheckReason, second: CheckR
 def test_a_stale_replica_stops_objecting_when_it_is_promoted() -> None:
     kv = EngineClient()
     kv("REPLICAOF", "primary.invalid", 1)
+    assert not kv.engine.readiness.serves_replica_reads
+    kv("CONFIG", "SET", "replica-serve-stale-data", "yes")
     assert kv.engine.readiness.serves_replica_reads
     kv("CONFIG", "SET", "replica-serve-stale-data", "no")
     assert kv.engine.readiness.check_reasons == {CheckReason.REPLICA, CheckReason.STALE}

@@ -1,11 +1,10 @@
 """The ways in which a replica takes a snapshot: each gives the same data, and none loses any to a bad one."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 
 import pytest
+from shardkv_node.disk.own_files import OwnFiles
 from shardkv_node.replication.replica_intake import Intake, IntakeFault
 
 from shardkv.config import Config
@@ -47,7 +46,7 @@ def replica(folder: Path, load: str, has_data: bool, **options: object) -> Engin
 
 
 def receive(client: EngineClient, data: bytes) -> None:
-    with closing(Intake(client.engine, None, lambda level, text: None, same_history=False)) as intake:
+    with closing(Intake(client.engine, OwnFiles(client.engine, print), None, print, same_history=False)) as intake:
         for at in range(0, len(data), 1000):
             intake.take(data[at : at + 1000])
         for steps in (intake.prove, intake.steps):
@@ -91,7 +90,7 @@ def test_a_bad_snapshot_changes_nothing(tmp_path, load, has_data, rdbchecksum, f
 def test_an_empty_node_answers_during_the_transfer_and_frees_a_broken_one_in_the_background(tmp_path):
     source, client = primary(), replica(tmp_path, "disabled", has_data=False)
     source("DEBUG", "POPULATE", 5000)
-    with closing(Intake(client.engine, None, lambda level, text: None, same_history=False)) as intake:
+    with closing(Intake(client.engine, OwnFiles(client.engine, print), None, print, same_history=False)) as intake:
         intake.take(snapshot_of(source)[:-9])
         assert client("DBSIZE") == 0
     assert client.engine.keys.databases.open(3).freeing.pending == 5001

@@ -4,6 +4,7 @@ import gc
 import weakref
 
 import pytest
+from shardkv_node.disk.own_files import OwnFiles
 from shardkv_node.replication.replica_intake import Intake
 
 from tests.support.engine_client import EngineClient
@@ -19,7 +20,7 @@ def test_the_received_bytes_are_freed_without_the_collector(tmp_path, monkeypatc
     kv("CONFIG", "SET", "repl-diskless-load", loading)
     gc.disable()
     try:
-        intake = Intake(kv.engine, None, lambda level, text: None, same_history=False)
+        intake = Intake(kv.engine, OwnFiles(kv.engine, print), None, print, same_history=False)
         intake.take(HALF_A_SNAPSHOT)
         parts = [weakref.ref(part) for part in (intake, intake.loader.reader, intake._parser.reader)]
         intake.close()

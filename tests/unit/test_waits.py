@@ -1,7 +1,5 @@
 """Each wait that shardkv adds to a request has a latency event."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from math import inf
@@ -14,6 +12,7 @@ from shardkv.keyspace.slots import key_slot
 from shardkv.state.client_pause import FOREVER, Reason
 from shardkv.state.replication.held_replies import HeldReplies, Recipient
 from shardkv.state.replication.reply_waits import ReplyWaits
+from shardkv.state.replication.synced_writes import SyncedWrites
 from shardkv.state.sharding.locks import Hold
 from tests.support.engine_client import EngineClient
 
@@ -88,7 +87,7 @@ def test_a_postponed_request_records_its_whole_wait(
 @pytest.mark.parametrize("end", ["acknowledged", "left out", "lease renewed"])
 def test_a_held_reply_blames_what_it_has_waited_for(kv: EngineClient, end: str) -> None:
     acks, client = kv.engine.replication.quorum_acks, Recipient()
-    held = HeldReplies(acks)
+    held = HeldReplies(acks, SyncedWrites(int, lambda words: None))
     waits = ReplyWaits(held, kv.engine.statistics)
     acks.apply_order(AwaitCopies((FAST, SLOW), 0, 9.0 if end == "lease renewed" else inf))
     acks.wrote(100, b"")

@@ -1,7 +1,5 @@
 """Where requests go in a cluster of several shards."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest
@@ -50,7 +48,7 @@ class Front:
         command, sharding = self.engine.commands.look_up(words), self.engine.sharding
         served = all(key_slot(words[at]) == key_slot(b"here") for at in command.key_positions(words))
         store = self.engine.scripts.store
-        return way_of(sharding, store, self.session, command, words, served=served, spanning=sharding.spanning)
+        return way_of(sharding, store, self.session, command, words, served=served)
 
 
 def test_every_command_without_keys_has_a_meaning_on_the_endpoint() -> None:

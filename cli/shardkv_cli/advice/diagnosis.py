@@ -4,8 +4,6 @@ Trouble of one host shows as many findings on all nodes. ``host_causes.py`` reco
 that follow from it get no advice of their own. Other problems are one cause if they have the same remedy.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import islice
@@ -18,6 +16,7 @@ from ..survey.reports import NodeReport, Survey
 from ..survey.verdicts import without_reset_nodes
 from .findings import Advice, Cause, Finding
 from .host_causes import cut_off_nodes, host_causes
+from .outdated_nodes import UPGRADE, refused_nodes
 from .remedies import remedy
 from .risks import KINDS
 from .stale_nodes import stale_nodes
@@ -39,7 +38,7 @@ _LISTED: Final = 3
 def diagnose(seen: Survey, findings: Sequence[Finding]) -> tuple[list[str], list[Finding]]:
     """Return the lines of the diagnosis, which are none for a healthy cluster, and the warnings that it leaves open."""
     majority = _as_most_voters_see_it(seen)
-    causes = _stale_causes(seen, findings) or host_causes(majority, findings)
+    causes = _outdated_causes(seen, findings) or _stale_causes(seen, findings) or host_causes(majority, findings)
     explained = {finding for cause in causes for finding in cause.symptoms}
     rest = [finding for finding in findings if finding not in explained and not (causes and finding.kind in _LAYOUT)]
     causes += _by_remedy(seen, [finding for finding in rest if finding.serious])
@@ -47,6 +46,11 @@ def diagnose(seen: Survey, findings: Sequence[Finding]) -> tuple[list[str], list
     for cause in causes:
         lines += [*_labelled("Cause:", cause.lines), *_labelled("Next:", cause.advice)]
     return lines, [finding for finding in rest if not finding.serious]
+
+
+def _outdated_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
+    refused = refused_nodes(seen)
+    return [Cause(_listed(refused), UPGRADE.lines, findings)] if refused else []
 
 
 def _stale_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
@@ -102,6 +106,9 @@ def _by_remedy(seen: Survey, problems: Sequence[Finding]) -> Iterator[Cause]:
         root = uncovered if uncovered and finding.kind == "disagreement" else finding
         groups.setdefault(remedy(root, seen), []).append(finding)
     for advice, group in groups.items():
-        more = [f"and {len(group) - _LISTED} more"] * (len(group) > _LISTED)
-        lines = [*(finding.text for finding in group[:_LISTED]), *more]
-        yield Cause(lines, advice.lines, group)
+        yield Cause(_listed(group), advice.lines, group)
+
+
+def _listed(findings: Sequence[Finding]) -> list[str]:
+    more = [f"and {len(findings) - _LISTED} more"] * (len(findings) > _LISTED)
+    return [*(finding.text for finding in findings[:_LISTED]), *more]

@@ -1,7 +1,5 @@
 """Finds what is wrong with a surveyed cluster, or worth a warning. No I/O."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping
 
@@ -18,6 +16,7 @@ from ..survey.reports import NodeReport, Survey, voters_of
 from ..survey.verdicts import was_reset
 from ..survey.view import signature
 from .findings import Finding
+from .outdated_nodes import outdated_nodes
 from .risks import electable_shards, is_catching_up, risks
 from .stale_nodes import stale_nodes
 
@@ -31,6 +30,7 @@ _DAY = 86400
 def examine(seen: Survey) -> list[Finding]:
     """Everything that is wrong or worth a warning, the worst first. Pure."""
     return [
+        *outdated_nodes(seen),
         *(finding for finding, _ in stale_nodes(seen)),
         *coverage(seen),
         *unhealthy(seen),
@@ -143,11 +143,8 @@ def unlinked(seen: Survey) -> Iterator[Finding]:
 
 def not_ready(seen: Survey) -> Iterator[Finding]:
     """Primaries that refuse reads or writes, and nodes that are stopping or cannot write their nodes.conf."""
-    for node in seen.nodes:
-        place, kind = (
-            (str(node.address),),
-            "durability" if node.failure is None and node.durability == "refusing" else "not-ready",
-        )
+    for node in seen.answering:
+        place, kind = (str(node.address),), "durability" if node.durability == "refusing" else "not-ready"
         if node.not_ready and (node.line.slots or node.is_unconfirmed or node.is_stopping):
             phase = f" ({node.phase.value})" if node.phase else ""
             yield Finding(kind, f"{node.address} is not ready{phase}: {node.not_ready}", place)
@@ -155,7 +152,7 @@ def not_ready(seen: Survey) -> Iterator[Finding]:
             yield Finding(kind, f"{node.address} refuses reads and writes: durability quorum cannot be met now", place)
         elif node.line.slots and node.write_refusal:
             yield Finding("refuses-writes", f"{node.address} refuses writes: {node.write_refusal}", place)
-        if node.failure is None and node.nodes_conf_error:
+        if node.nodes_conf_error:
             yield Finding("not-ready", f"{node.address} cannot write its nodes.conf: {node.nodes_conf_error}", place)
 
 
@@ -289,10 +286,10 @@ def foreign_replicas(seen: Survey) -> Iterator[Finding]:
 
 
 def replaced_data(seen: Survey) -> Iterator[Finding]:
-    """The files that nodes have kept, because a full sync or a reset has replaced data that may exist nowhere else."""
+    """The files that nodes have kept, because they have replaced data that may exist nowhere else."""
     for node in seen.answering:
         if folders := ", ".join(node.replaced_data):
-            text = f"{node.address} keeps its data from before a full sync or a reset in its directory: {folders}"
+            text = f"{node.address} keeps data that it has replaced in its directory: {folders}"
             yield Finding("replaced-data", text, (str(node.address),), serious=False)
 
 

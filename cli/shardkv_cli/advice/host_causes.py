@@ -1,7 +1,5 @@
 """Recognizes the trouble of whole hosts behind the findings of ``check``, and says what to do about it. No I/O."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Sequence
 from typing import Final
@@ -11,7 +9,7 @@ from ..server_texts import disk_error_in
 from ..shell_commands import admin_command, redis_cli_command, waiting_command
 from ..survey.copies import heirs_of
 from ..survey.intentions import HOST_CHANGE, WANTED_REPLICAS, Change, unfinished_change
-from ..survey.reports import NodeReport, Survey, address_of, voters_of
+from ..survey.reports import AnsweringNode, NodeReport, Survey, address_of, voters_of
 from ..survey.verdicts import Verdict, has_shown_life, how_to_reach, verdict_on, was_reset
 from .findings import Cause, Finding
 from .remedies import absent_nodes, for_reset_node, host_name, needs_recovery, recovery_command
@@ -37,8 +35,8 @@ def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
             if finding.kind in kinds and not (finding.kind == "refuses-writes" and full.intersection(finding.nodes))
         ]
 
-    causes, silent = [], [node for node in absent_nodes(seen) if not node.has_disk_fault]
-    faulty = [node for node in seen.nodes if node.has_disk_fault or (node.failure is None and node.nodes_conf_error)]
+    causes, silent = [], absent_nodes(seen)
+    faulty = [node for node in seen.answering if node.has_disk_fault or node.nodes_conf_error]
     lost = [node for node in silent if verdict_on(seen, node).is_lost]
     hidden = [node for node in silent if node not in lost]
     for step in dict.fromkeys(map(how_to_reach, hidden)):
@@ -48,7 +46,7 @@ def host_causes(seen: Survey, findings: Sequence[Finding]) -> list[Cause]:
         causes.append(Cause(lines, [step], symptoms(_OUTAGE if has_shown_life(nodes[0]) else {"unreachable"})))
     if faulty:  # A node that cannot write cannot take part in a recovery either.
         first = faulty[0]
-        error = (first.failure is None and first.nodes_conf_error) or disk_error_in(first.not_ready)
+        error = first.nodes_conf_error or disk_error_in(first.not_ready)
         text = f"{_named(seen, faulty)} cannot write to disk: {error}."
         causes.append(Cause([text], _advice_for_disks(seen, faulty), symptoms(_OUTAGE)))
     if lost:
@@ -120,7 +118,9 @@ def _describe_loss(seen: Survey, lost: Sequence[NodeReport]) -> str:
     wiped = [node for node in lost if node not in down]
     parts = [f"{_named(seen, wiped)} came back without the old files"] if wiped else []
     if down:
-        risk = ", and may have writes that the others lack" * _holds_up_shards(seen, lost)
+        risk = ", and may have writes that the others lack" * (
+            _holds_up_shards(seen, lost) and not _heirs_with_all_writes(seen, lost)
+        )
         parts.append(f"{_named(seen, down)} {'are' if _are_several(seen, down) else 'is'} unreachable{risk}")
     return f"{', and '.join(parts)}."
 
@@ -136,11 +136,21 @@ def _advice_for_loss(seen: Survey, lost: Sequence[NodeReport]) -> list[str]:
     if not (down := _not_reinstalled(seen, lost)):
         return [f"if those files are gone for good, as after CLUSTER RESET HARD, {effect}:", command]
     them, they_are = ("them", "they are") if _are_several(seen, down) else ("it", "it is")
-    return [
-        f"start {them} again, or repair the network. That gives up no write.",
-        f"If {they_are} gone for good, {effect}:",
-        command,
+    restart = f"start {them} again, or repair the network. That gives up no write."
+    if heirs := _heirs_with_all_writes(seen, lost):
+        commands = [admin_command("failover", seen.asked, heir.address, "--force") for heir in heirs]
+        return [restart, "Nor does a takeover by a replica whose AOF is whole:", *commands]
+    return [restart, f"If {they_are} gone for good, {effect}:", command]
+
+
+def _heirs_with_all_writes(seen: Survey, lost: Sequence[NodeReport]) -> list[AnsweringNode]:
+    """For each lost primary, a replica that CLUSTER FAILOVER FORCE can promote. There are none unless all have one."""
+    heirs = [
+        [heir for heir in heirs_of(seen, node) if heir.outside_set and heir.may_be_forced]
+        for node in lost
+        if node.line.slots
     ]
+    return [each[0] for each in heirs] if all(heirs) else []
 
 
 def _way_without(seen: Survey, lost: Sequence[NodeReport]) -> tuple[str, str]:
@@ -177,7 +187,7 @@ def _advice_for_disks(seen: Survey, faulty: Sequence[NodeReport]) -> list[str]:
         redis_cli_command(node.address, "BGSAVE") for node in faulty if node.failure is None and node.save_failed
     ]:
         return [f"{first} Then save:", "; ".join(saves)]
-    if any(not node.has_disk_fault for node in absent_nodes(seen)):  # The cluster does not become healthy by waiting.
+    if absent_nodes(seen):  # The cluster does not become healthy by waiting.
         return [f"{first} Then check again."]
     return [f"{first} Then wait:", waiting_command(seen.asked)]
 

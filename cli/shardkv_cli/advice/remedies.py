@@ -3,8 +3,6 @@
 A remedy ends with the command to run. Words in capitals, such as NEW_HOST:PORT, are for the operator to fill in.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from itertools import combinations
@@ -20,6 +18,7 @@ from ..survey.copies import heirs_of
 from ..survey.reports import NodeReport, Survey, slots_of
 from ..survey.verdicts import Verdict, how_to_reach, verdict_on, was_reset
 from .findings import Advice, Finding
+from .outdated_nodes import UPGRADE, refused_nodes
 from .stale_nodes import stale_nodes
 
 _BAN: Final = "(a node that was forgotten can join only when its ban has ended)"
@@ -27,6 +26,8 @@ _BAN: Final = "(a node that was forgotten can join only when its ban has ended)"
 
 def remedy(finding: Finding, seen: Survey) -> Advice:
     """What to do about a problem."""
+    if refused_nodes(seen):
+        return UPGRADE
     if stale := dict(stale_nodes(seen)):
         return stale.get(finding) or next(iter(stale.values()))
     named = [node for node in seen.nodes if str(node.address) in finding.nodes] or seen.nodes
@@ -55,7 +56,10 @@ def needs_recovery(seen: Survey) -> bool:
     """Whether a shard that still has a copy waits for nodes that do not answer."""
     if not (lost := absent_nodes(seen)):
         return False
-    is_waiting = any(node.quorum and node.line.slots and node.is_unconfirmed for node in seen.answering)
+    owners, lost_ids = [node for node in seen.answering if node.line.slots], {node.line.id for node in lost}
+    is_waiting = any(
+        node.is_unconfirmed and (node.quorum or lost_ids.intersection(node.not_ready_nodes)) for node in owners
+    )
     return is_waiting or has_lost_most_voters(seen) or any(node.line.slots and heirs_of(seen, node) for node in lost)
 
 
@@ -244,7 +248,7 @@ REMEDIES: Final[dict[str, Callable[[Survey, NodeReport], Advice]]] = {
     "copying": lambda seen, node: _wait(seen, "The replicas catch up by themselves if they can reach their primaries."),
     "data": lambda seen, node: Advice("Give the replica a full sync", admin_command("resync", node.address)),
     "not-compared": lambda seen, node: Advice(
-        "Upgrade nodes before 0.6.0, and compare again as a user who may run SYNC",
+        "Compare again as a user who may run SYNC",
         f"{admin_command('check', seen.asked, '--data')} --timeout 60",
     ),
     "certificate": lambda seen, node: Advice(

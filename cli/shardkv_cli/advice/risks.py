@@ -4,8 +4,6 @@ A failure takes one host or one zone (``placement.py``). If all nodes are on one
 whatever their roles, so nothing is said about it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import Final, NamedTuple
@@ -137,7 +135,7 @@ def failover_obstacle(seen: Survey, replica: NodeReport, *, force: bool = False)
             f"an election needs {len(voters) // 2 + 1} of {len(voters)} voters, and these are down: "
             f"{', '.join(_places(lost))}. Start them, or if they are lost for good, use --takeover"
         )
-    if replica.outside_set and (force or primary in down):
+    if replica.outside_set and (force or primary in down) and not (replica.may_be_forced and primary in down):
         first = "Start its primary" if primary in down else "Leave out --force"
         return Obstacle(
             f"it is not in the in-sync set, so it would get no votes. {first}, or promote a replica of the set. "

@@ -1,16 +1,12 @@
 """Shared by the commands that change a cluster: options, confirmation and the initial health check."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import wraps
-from typing import Any, TypeVar
+from typing import Any
 
 import click
-
-from shardkv.moved import keep_old_names
 
 from ..access import Access, access_options, json_option
 from ..address import Address, parse_address
@@ -20,13 +16,13 @@ from ..exits import Failure, Resumable, Unchanged, Unverified
 from ..survey.asking import survey
 from ..survey.copies import why_irreplaceable
 from ..survey.reports import AnsweringNode, NodeReport, Survey
+from .preflight import refuse_outdated
 
-R = TypeVar("R")
 #: The findings that make moving slots unsafe.
 UNSAFE = frozenset({"uncovered", "conflict", "unreachable", "failing", "disagreement", "open-slot"})
 
 
-def changing_options(command: Callable[..., R]) -> Callable[..., R]:
+def changing_options[R](command: Callable[..., R]) -> Callable[..., R]:
     """Adds --yes, --dry-run, the options of access and --json."""
 
     @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
@@ -52,7 +48,7 @@ def if_unfinished(advice: str) -> Iterator[None]:
     """Around the steps that change a cluster: a Failure says how to finish or undo them, unless it does already."""
     try:
         yield
-    except (Unchanged, Resumable, Unverified):
+    except Unchanged, Resumable, Unverified:
         raise
     except Failure as failure:
         raise Resumable(f"{failure.message} ({advice})") from None
@@ -71,8 +67,11 @@ async def protect_copy_now(address: Address, node: NodeReport, access: Access, *
 
 
 async def look(address: Address, access: Access, *, sound: bool = True) -> Survey:
-    """Survey the cluster. ``sound``: raise Failure if it is unsafe to change."""
+    """Survey a cluster that is about to be changed. Raises Failure if it has an outdated member, and with ``sound``
+    also if it is unsafe to change."""
     seen = await survey(address, access)
+    for node in seen.answering:
+        refuse_outdated(node.address, node.version)
     if sound:
         refuse_unhealthy(seen)
     return seen
@@ -107,7 +106,7 @@ def _resolved(address: Address) -> set[Address]:
     """The IP addresses of a host name, since most clusters list their nodes by those."""
     try:
         return {Address(str(entry[4][0]), address.port) for entry in socket.getaddrinfo(address.host, address.port)}
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return set()
 
 
@@ -125,6 +124,3 @@ def not_a_primary(seen: Survey, replica: NodeReport) -> Failure:
 def primaries_of(seen: Survey) -> list[AnsweringNode]:
     """The primaries that can be reached."""
     return [node for node in seen.nodes if node.line.is_primary and node.line.joined and node.failure is None]
-
-
-keep_old_names(__name__, "shardkv_cli.confirmation", "shardkv_cli.render")

@@ -3,8 +3,6 @@
 Nodes that come later are added one at a time, by ``members.join``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 
@@ -19,12 +17,9 @@ from ..render import Progress
 from ..server_texts import Error, says
 from ..survey.asking import read_linked, read_view
 from ..survey.view import BUS_OFFSET, Signature, keys_in, parse_info, signature
-from ..waiting import POLL_SECONDS, TimedOut, until
-from .preflight import NETWORK_ADVICE
+from ..waiting import POLL_SECONDS, TimedOut, remaining, until
+from .preflight import NETWORK_ADVICE, refuse_outdated
 from .voters import knows_voters, set_voters
-
-#: Seconds after which a node whose MEET has had no effect is met from the other side.
-INVITE_AFTER = 2.0
 
 
 class NotMet(Failure):
@@ -60,30 +55,33 @@ async def _meet(
 ) -> None:
     await (send if len(members) <= FEW_NODES else send_in_turn)("Introductions", steps, access, progress)
     try:
-        if access.password:  # Versions before 0.4.0 cannot prove it, and cannot vote either.
-            await invite(members[0].address, [each for each in members[1:] if not each.can_vote], access)
         await poll_members("Nodes that have joined", members, access, wait, progress, knows_all(members))
     except Failure as failure:
         raise NotMet(failure.message) from None
 
 
 async def _give_voters(design: ClusterPlan, access: Access, wait: float) -> None:
-    """A node refuses the first voters until it has heard from every peer, and further nodes may just be joining."""
-    places, deadline = [member.address for member in design.members], trio.current_time() + wait
-    while True:
+    """A node of ``releases.OLDEST_PEER`` refuses the first voters until it has heard from every peer."""
+    places, ids = [member.address for member in design.members], [voter.id for voter in design.voters]
+
+    async def passing_refusal() -> Refused | None:
         try:
-            return await set_voters(places, [voter.id for voter in design.voters], access, force=design.forces_voters)
+            await set_voters(places, ids, access, force=design.forces_voters)
         except Refused as refused:
-            may_pass = says(refused.reply, Error.PEER_NOT_HEARD) and all(each.can_vote for each in design.members)
-            if not may_pass or trio.current_time() > deadline:
+            if not says(refused.reply, Error.PEER_NOT_HEARD):
                 raise
-        await trio.sleep(POLL_SECONDS)
+            return refused
+        return None
+
+    if refusal := await remaining(passing_refusal, wait):
+        raise refusal
 
 
 async def examine_one(address: Address, access: Access) -> Member:
     """One node as a member; raises Failure when it is not a clean, empty node in cluster mode."""
     async with connect(address, access) as client:
         info = parse_info(await client.text("INFO"))
+        refuse_outdated(address, info.get("shardkv_version"))
         if info.get("cluster_enabled") != "1":
             raise Failure(f"{address} does not run in cluster mode (start it with --cluster-enabled yes)")
         cluster = parse_info(await client.text("CLUSTER", "INFO"))
@@ -100,20 +98,6 @@ async def examine_one(address: Address, access: Access) -> Member:
         kept = {"has_epoch": bool(own.epoch), "has_records": "cluster_records_kept" in cluster}
         kept["was_member"] = kept["has_records"] or cluster.get("cluster_current_epoch", "0") != "0"
         return Member(own.id, place, bus_port, zone, await knows_voters(client), **kept)
-
-
-async def invite(first: Address, members: Sequence[Member], access: Access) -> None:
-    """Has the first node meet those whose MEET it refuses: versions before 0.4.0 cannot prove a password."""
-    deadline = trio.current_time() + INVITE_AFTER
-    async with connect(first, access) as client:
-        while True:
-            known = {line.id for line in await read_view(client)}
-            members = [member for member in members if member.id not in known]
-            if not members or trio.current_time() > deadline:
-                break
-            await trio.sleep(POLL_SECONDS)
-        for member in members:
-            await client.ask(*member.meeting)
 
 
 async def send(phase: str, steps: Sequence[Step], access: Access, progress: Progress) -> None:

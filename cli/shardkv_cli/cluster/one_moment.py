@@ -3,25 +3,22 @@
 One node locks all shards (``_FREEZE``) until every primary has begun its snapshot.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack
 from functools import partial
 from typing import Final
 
-import trio
-
 from ..access import Access
 from ..client import Client, all_or_first_failure, connect, each
 from ..survey.reports import NodeReport
 from ..survey.view import parse_info
+from ..waiting import within
 
 #: Seconds to wait for other snapshots to end, for the locks, and for the snapshots to begin.
 _IDLE_SECONDS: Final = 60.0
 _LOCK_SECONDS: Final = 5.0
 _BEGIN_SECONDS: Final = 1.0
-_POLL_SECONDS: Final = 0.002
+_PAUSES: Final = (0.002, 0.002)
 
 
 async def save_at_one_moment(
@@ -39,8 +36,8 @@ async def save_at_one_moment(
         async def is_frozen() -> bool:
             return await coordinator.call("_FREEZE", "ON") != 0  # or refuses, which OFF does too
 
-        await _within(_IDLE_SECONDS, are_idle, 0.1)
-        frozen = await _within(_LOCK_SECONDS, is_frozen, _POLL_SECONDS)
+        await within(_IDLE_SECONDS, are_idle)
+        frozen = await within(_LOCK_SECONDS, is_frozen, _PAUSES)
         before = await _persistence(clients)
         frozen = frozen and not any(map(_has_child, before))
 
@@ -48,21 +45,12 @@ async def save_at_one_moment(
             return list(map(_saves, await _persistence(clients))) == [_saves(facts) + 1 for facts in before]
 
         async def thaw() -> bool:
-            begun = frozen and await _within(_BEGIN_SECONDS, have_begun, _POLL_SECONDS)
+            begun = frozen and await within(_BEGIN_SECONDS, have_begun, _PAUSES)
             return await coordinator.call("_FREEZE", "OFF") == 1 and begun
 
         jobs: list[Callable[[], Awaitable[bool | None]]] = [thaw, *(partial(save, node) for node in heads)]
         in_time, *_ = all_or_first_failure(await each(jobs, lambda job: job()))
         return bool(in_time) and await have_begun()  # otherwise a later snapshot may be the one that was sent
-
-
-async def _within(seconds: float, condition: Callable[[], Awaitable[bool]], interval: float) -> bool:
-    deadline = trio.current_time() + seconds
-    while not await condition():
-        if trio.current_time() > deadline:
-            return False
-        await trio.sleep(interval)
-    return True
 
 
 async def _persistence(clients: Sequence[Client]) -> list[dict[str, str]]:

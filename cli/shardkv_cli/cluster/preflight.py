@@ -1,12 +1,12 @@
 """Finds out whether nodes could connect to each other, before ``create-cluster`` or ``add-node`` changes anything."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
 import trio
+
+from shardkv.releases import REFUSAL, is_outdated
 
 from ..access import Access
 from ..address import Address
@@ -15,10 +15,9 @@ from ..exits import Unchanged
 from ..planning.plan import Member
 from ..survey.asking import read_options
 from ..survey.view import parse_info
+from .bus_secret import ACCEPTED, SECRET, secrets_to_give
 
-_SECRET: Final = "cluster-auth-secret"
-_ACCEPTED: Final = "cluster-auth-secret-accepted"
-_OPTIONS: Final = (_SECRET, _ACCEPTED, "tls-cluster", "tls-replication", "port", "tls-port")
+_OPTIONS: Final = (SECRET, ACCEPTED, "tls-cluster", "tls-replication", "port", "tls-port")
 #: What is left to check if nodes that have passed these checks do not meet.
 NETWORK_ADVICE: Final = "a firewall may block the bus port, or the nodes may not trust each other's CA; see their logs"
 
@@ -35,10 +34,10 @@ class Connectivity:
 
 def obstacles(nodes: Sequence[Connectivity], *, replicas: bool) -> Iterator[str]:
     """Each reason why these nodes could not work together. No reason contains a secret."""
-    with_secret = [node for node in nodes if _SECRET in node.options]
+    with_secret = [node for node in nodes if SECRET in node.options]
     if odd := [node for node in with_secret if not _share_secret(node, with_secret[0])]:
         yield (
-            f"the {_SECRET} of {_listed(odd)} is not that of {with_secret[0].address}: give all nodes the same one. "
+            f"the {SECRET} of {_listed(odd)} is not that of {with_secret[0].address}: give all nodes the same one. "
             "If a launcher's folder has the file cluster-secret, its nodes use that"
         )
     secure, plain = ([node for node in nodes if node.options.get("tls-cluster") == word] for word in ("yes", "no"))
@@ -58,13 +57,19 @@ def obstacles(nodes: Sequence[Connectivity], *, replicas: bool) -> Iterator[str]
 
 def _share_secret(one: Connectivity, other: Connectivity) -> bool:
     def accepts(node: Connectivity, secret: str) -> bool:
-        return secret == node.options[_SECRET] or (secret != "" and secret == node.options.get(_ACCEPTED))
+        return secret == node.options[SECRET] or (secret != "" and secret == node.options.get(ACCEPTED))
 
-    return accepts(one, other.options[_SECRET]) and accepts(other, one.options[_SECRET])
+    return accepts(one, other.options[SECRET]) and accepts(other, one.options[SECRET])
 
 
 def _listed(nodes: Sequence[Connectivity]) -> str:
     return ", ".join(str(node.address) for node in nodes)
+
+
+def refuse_outdated(address: Address, version: str | None) -> None:
+    """Raise Failure if a node's release is too old for this tool to change its cluster."""
+    if is_outdated(version or ""):
+        raise Unchanged(f"{address} runs shardkv {version}, and {REFUSAL}")
 
 
 async def require_compatible(members: Sequence[Member], access: Access, *, replicas: bool) -> list[str]:
@@ -77,9 +82,11 @@ async def require_compatible(members: Sequence[Member], access: Access, *, repli
     async def inspect(member: Member) -> Connectivity:
         async with connect(member.address, access) as client:
             options, info = await read_options(client, *_OPTIONS), parse_info(await client.text("INFO", "server"))
+        options |= new_secrets.get(member.address, {})
         bus_problem = await _try_bus(member, access.timeout)
         return Connectivity(member.address, options, info.get("tls_cert_problem", ""), bus_problem)
 
+    new_secrets = await secrets_to_give([member.address for member in members], access)
     nodes = all_or_first_failure(await each(members, inspect))
     if reasons := "; ".join(obstacles(nodes, replicas=replicas)):
         raise Unchanged(reasons)

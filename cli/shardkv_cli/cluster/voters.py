@@ -1,12 +1,6 @@
 """Changes the voters of a running cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-
-import trio
-
-from shardkv.moved import keep_old_names
 
 from ..access import Access
 from ..address import Address
@@ -19,11 +13,10 @@ from ..shell_commands import admin_command
 from ..survey.asking import read_view, read_voters
 from ..survey.reports import NodeReport, Survey
 from ..survey.verdicts import was_reset
-from ..waiting import until
+from ..waiting import until, within
 
 #: Seconds for each voter that joins or leaves. While a node is down, such a step takes a node timeout.
 STEP_SECONDS = 60.0
-_POLL_SECONDS = 0.05
 
 
 async def knows_voters(client: Client) -> bool:
@@ -41,16 +34,22 @@ async def set_voters(places: Sequence[Address], ids: Sequence[str], access: Acce
 
     async with connect(places[0], access) as client:
         await client.ask("CLUSTER", "SETVOTERS", *(["FORCE"] if force else []), *ids)
-    known, deadline = None, trio.current_time() + STEP_SECONDS
-    while (answers := await each(places, voters_at)) != [frozenset(ids)] * len(places):
-        if isinstance(answers[0], frozenset) and answers[0] != known:
-            known, deadline = answers[0], trio.current_time() + STEP_SECONDS
-        if trio.current_time() > deadline:
+    known: frozenset[str] | None = None
+    agree = False
+
+    async def has_advanced() -> bool:
+        nonlocal known, agree
+        answers, before = await each(places, voters_at), known
+        agree = answers == [frozenset(ids)] * len(places)
+        known = answers[0] if isinstance(answers[0], frozenset) else known
+        return agree or known != before
+
+    while not agree:
+        if not await within(STEP_SECONDS, has_advanced):
             raise Failure(
                 f"the nodes have not agreed on the new voters; the log of {places[0]} says why. To finish, run "
                 + admin_command("voters", places[0], *(each[:8] for each in ids))
             )
-        await trio.sleep(_POLL_SECONDS)
 
 
 def voters_without(seen: Survey, leaving: NodeReport) -> list[NodeReport]:
@@ -76,6 +75,3 @@ async def change_voters(seen: Survey, voters: Sequence[NodeReport], access: Acce
         # The votes end one by one, those of failing nodes first. Any other order could leave no majority.
         await until("the nodes miss a voter that was reset", are_missed)
     await set_voters(places, [node.line.id for node in voters], access, force=force)
-
-
-keep_old_names(__name__, "shardkv_cli.planning.voters")

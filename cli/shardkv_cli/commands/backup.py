@@ -1,15 +1,15 @@
 """``shardkv-admin backup``: every primary's snapshot in a folder.
 
 It is what ``redis-cli --cluster backup`` writes: an RDB file for each primary, and the manifest ``nodes.json``. A
-backup replaces an earlier one in its folder only once it is complete.
+further file has the cluster's options and users. A backup replaces an earlier one in its folder only once it is
+complete.
 
 The primaries are saved one after the other, or those of a single endpoint at one moment. If keys move meanwhile, or a
 replica takes over, the nodes concerned are saved again. A snapshot may also hold copies of keys that an atomic
 migration was bringing or had taken away, so the layout lists the slots that count.
 """
 
-from __future__ import annotations
-
+import hashlib
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -24,19 +24,35 @@ import trio
 from ..access import Access
 from ..address import Address, address_words
 from ..client import connect
-from ..cluster.change_options import changing_options, look
+from ..cluster.backup_state import fetch_configuration, mark_backup
+from ..cluster.change_options import changing_options
 from ..cluster.one_moment import save_at_one_moment
 from ..confirmation import confirmed
-from ..exits import Failure, run
-from ..files.backup_folder import DraftFiles, finish_replacing, keep_aside, keys_of, locked, why_keep
-from ..files.backup_manifest import LAYOUT, NEW_LAYOUT, Summary, lacking_slots, name_of, read_manifest
-from ..files.backup_manifest import former_files as former_files
-from ..files.backup_manifest import saved_slots as saved_slots
+from ..exits import Failure, Unchanged, run
+from ..files.backup_configuration import SavedConfiguration
+from ..files.backup_folder import DraftFiles, delete_superseded, finish_replacing, keep_unless_replaceable, locked
+from ..files.backup_losses import Backup, ids_in
+from ..files.backup_manifest import (
+    CONFIGURATION,
+    CONFIGURATION_FIELD,
+    LAYOUT,
+    NEW_LAYOUT,
+    PART,
+    Summary,
+    entry_of,
+    former_files,
+    lacking_slots,
+    manifest_in,
+    name_of,
+)
 from ..files.backup_series import kept_in, next_folder, remove_leftovers, thin_out
 from ..files.check_backup import snapshots_in
+from ..files.point_in_time import shown_time, unix_seconds
 from ..files.snapshot_contents import read_contents, size_and_checksum
+from ..history import saving as history
 from ..planning.single_endpoint import has_transactions
 from ..render import Progress, errors_as_json, finish, show
+from ..survey.asking import survey
 from ..survey.reports import NodeReport, Survey, slots_of
 from ..survey.view import parse_info
 
@@ -44,8 +60,6 @@ from ..survey.view import parse_info
 ROUNDS: Final = 5
 #: How long the nodes get to agree on the owners of slots, in each round.
 SETTLE_SECONDS: Final = 1.0
-#: A backup warns if the one that it replaces has more than so many times its keys.
-FAR_FEWER: Final = 2
 _ADDRESS: Final = re.compile(r"[a-z]+:/.*|[^/:]+:\d+|\[.*\]:\d+")
 _TORN: Final = "Warning: the shards could not be saved at one moment, so the backup may have half of a transaction."
 
@@ -106,8 +120,14 @@ def drafted(folder: Path) -> Iterator[Draft]:
     "--keep",
     type=click.IntRange(min=1),
     metavar="N",
-    help="Save to a new dated folder in FOLDER, and then delete all but the last N whole backups there. The last one "
-    "from before the keys fell by half always stays.",
+    help="Save to a new dated folder in FOLDER, and then delete all but the last N whole backups of this cluster "
+    "there. The last one from before a shard's keys fell by half is kept too.",
+)
+@click.option(
+    "--at",
+    type=unix_seconds,
+    metavar="TIME",
+    help="Save the cluster as it was at the end of this second, from the nodes' history: Unix seconds or ISO 8601.",
 )
 @changing_options
 def backup(
@@ -118,20 +138,31 @@ def backup(
     dry_run: bool,
     access: Access,
     as_json: bool,
+    at: int | None = None,
 ) -> None:
     """Save a snapshot of every primary of the cluster of HOST:PORT to FOLDER.
 
-    Includes all databases and functions; load it with restore. Of several addresses, the first that answers is used.
-    An earlier backup in FOLDER is replaced once the new one is complete. If it has more slots or is of another cluster,
-    it is kept in a subfolder. Primaries whose slots change meanwhile are saved again; if that does not end, the command
-    fails.
+    Includes all databases and functions, and the cluster's options and users; load it with restore. The cluster records
+    the time of the backup for its metrics. Of several addresses, the first that answers is used.
+
+    An earlier backup in FOLDER is replaced once the new one is complete. It is kept in a subfolder if it is of another
+    cluster or has more slots, or if the keys of one of its shards have fallen by half. Primaries whose slots change
+    meanwhile are saved again; if that does not end, the command fails.
+
+    With --at, the shards are replayed in this process, one at a time, so it needs the memory of one shard. Such a
+    backup needs a FOLDER of its own, has no options and users, and is not recorded.
     """
+    if at is not None and keep:
+        raise click.UsageError("--at does not go with --keep, whose backups are those of their dates")
     if len(addresses) > 1 and _ADDRESS.fullmatch(str(folder)) and not folder.exists():
         raise click.UsageError(
             f"give a FOLDER after the addresses; for a folder of that name, write {folder.absolute()}"
         )
     with errors_as_json(as_json, command="backup", result="failed"), ExitStack() as stack:
         seen = run(lambda: _look_at_any([address for some in addresses for address in some], access))
+        if at is not None:
+            _backup_at(seen, folder, at, access, dry_run=dry_run, as_json=as_json)
+            return
         names = [file_of(node) for node in heads_of(seen)]
         former = [] if keep else former_files(folder)
         shards = run(lambda: _shard_ids(seen, access))
@@ -145,10 +176,29 @@ def backup(
         sizes, warnings = _save(seen.asked, folder, shards, access, quiet=as_json)
         line = f"{len(sizes)} snapshot(s), {sum(sizes.values())} bytes, in {folder}."
         series = _end_in_series(folder, keep, warnings) if keep else {}
+        run(lambda: mark_backup([node.address for node in seen.answering], access, warnings))
     show(*(f"Warning: {warning}." for warning in warnings), err=True)
     for name in ("deleted", "kept"):
         line += f" {name.title()}: {', '.join(series[name])}." if series.get(name) else ""
     finish("backup", "done", as_json, line, files=list(sizes), warnings=warnings, folder=str(folder), **series)
+
+
+def _backup_at(seen: Survey, folder: Path, second: int, access: Access, *, dry_run: bool, as_json: bool) -> None:
+    """Make a backup of an earlier second. It must not replace a later one. Raises Failure."""
+    if snapshots_in(folder) or manifest_in(folder).exists():
+        raise Unchanged(f"there is a backup in {folder} already", hint="name another folder")
+    chooser = run(lambda: history.chooser_for(seen, second, access))
+    names = [history.file_of(part) for part in run(lambda: chooser.parts_at(second))]
+    if dry_run:
+        finish("backup", "planned", as_json, "Would write:\n  " + "\n  ".join(names), files=names, at=second)
+        return
+    with drafted(folder) as draft, Progress(quiet=as_json) as progress:
+        nodes, warnings = run(lambda: history.save_at(chooser, second, draft, access, progress))
+        warnings += complete(draft, nodes, None)
+    show(*(f"Warning: {warning}." for warning in warnings), err=True)
+    names = snapshots_in(folder)
+    line = f"{len(names)} snapshot(s) of {shown_time(second)} in {folder}."
+    finish("backup", "done", as_json, line, files=names, warnings=warnings, folder=str(folder), at=second)
 
 
 async def _look_at_any(addresses: Sequence[Address], access: Access) -> Survey:
@@ -156,7 +206,7 @@ async def _look_at_any(addresses: Sequence[Address], access: Access) -> Survey:
     reasons = []
     for address in addresses:
         try:
-            heads_of(seen := await look(address, access, sound=False))
+            heads_of(seen := await survey(address, access))
         except Failure as failure:
             if len(addresses) == 1:
                 raise
@@ -178,7 +228,7 @@ def _begin_in_series(home: Path, stack: ExitStack) -> Path:
 
 
 def _end_in_series(folder: Path, count: int, warnings: list[str]) -> dict[str, list[str]]:
-    """Delete older backups. Returns their names, and those of the backups that always stay. Raises Failure."""
+    """Delete older backups. Returns their names, and those of the backups that are kept. Raises Failure."""
     try:
         deleted, more = thin_out(folder, count)
     except OSError as error:
@@ -191,25 +241,42 @@ def _save(
     address: Address, folder: Path, shards: Mapping[str, str], access: Access, *, quiet: bool
 ) -> tuple[dict[str, int], list[str]]:
     """Make a backup in a folder. Returns the size of each snapshot, and warnings. Raises Failure."""
+    warnings: list[str] = []
     with drafted(folder) as draft:
         seen, sizes = run(lambda: fetch(address, draft, access, quiet=quiet))
+        heads = heads_of(seen)
+        configuration = run(lambda: fetch_configuration([node.address for node in heads], access, warnings))
         more = {
-            node.line.id: {"snapshot": asdict(draft.summary(node)), "shard": shards.get(node.line.id)}
-            for node in heads_of(seen)
+            node.line.id: {"snapshot": asdict(draft.summary(node)), "shard": shards.get(node.line.id)} for node in heads
         }
-        manifest = [node | more.get(str(node["name"]), {}) for node in layout(seen)]
-        with draft.opened(LAYOUT) as target:
-            target.write(json.dumps(manifest, indent=2).encode() + b"\n")
-        warnings, keys_before = [], keys_of(folder)
-        if reason := _why_keep(folder, seen, shards):
-            warnings.append(f"the earlier backup {reason}, so it is kept in {keep_aside(folder)}")
-        draft.settle()
-        if not reason and FAR_FEWER * (keys := keys_of(folder)) < keys_before:
-            warnings.append(f"this backup has {keys} key(s), and has replaced one with {keys_before}")
-        warnings += filter(None, [lacking_slots(read_manifest(folder) or ())])
-    if others := [name for name in snapshots_in(folder) if name not in sizes]:
-        warnings.append(f"restore refuses {folder} while it also has {', '.join(others)}")
+        warnings += complete(draft, [node | more.get(str(node["name"]), {}) for node in layout(seen)], configuration)
     return sizes, warnings
+
+
+def complete(draft: Draft, nodes: Sequence[dict[str, object]], configuration: SavedConfiguration | None) -> list[str]:
+    """Make a draft's snapshots the backup of its folder, and return warnings. ``nodes`` are the lines of the manifest,
+    with a ``snapshot`` for each of those files. Raises OSError and Failure."""
+    folder, manifest = draft.folder, list(nodes)
+    if configuration:
+        with draft.opened(CONFIGURATION, private=True) as target:
+            target.write(packed := configuration.packed())
+        manifest[0] = manifest[0] | {CONFIGURATION_FIELD: hashlib.sha256(packed).hexdigest()}
+    with draft.opened(LAYOUT) as target:
+        target.write(json.dumps(manifest, indent=2).encode() + b"\n")
+    entries = [entry_of(node) for node in manifest if "snapshot" in node]
+    parts = [replace(entry, name=entry.name + PART) for entry in entries]
+    warnings = keep_unless_replaceable(Backup(folder, parts, ids_in(manifest)))
+    draft.settle()
+    try:
+        warnings += [
+            f"{each} was deleted, because later kept backups stand for it" for each in delete_superseded(folder)
+        ]
+    except OSError as error:
+        raise Failure(f"{folder} is whole, but older backups cannot be deleted: {error}") from error
+    warnings += filter(None, [lacking_slots(entries)])
+    if others := sorted(set(snapshots_in(folder)) - {entry.name for entry in entries}):
+        warnings.append(f"restore refuses {folder} while it also has {', '.join(others)}")
+    return warnings
 
 
 async def _shard_ids(seen: Survey, access: Access) -> dict[str, str]:
@@ -220,11 +287,6 @@ async def _shard_ids(seen: Survey, access: Access) -> dict[str, str]:
             if isinstance(reply := await client.call("CLUSTER", "MYSHARDID"), bytes):
                 ids[node.line.id] = reply.decode(errors="replace")
     return ids
-
-
-def _why_keep(folder: Path, seen: Survey, shards: Mapping[str, str]) -> str:
-    slots = {slot for node in heads_of(seen) for slot in slots_of(node)}
-    return why_keep(folder, slots, [*(node.line.id for node in seen.nodes), *shards.values()])
 
 
 def heads_of(seen: Survey) -> list[NodeReport]:
@@ -272,7 +334,7 @@ async def fetch(address: Address, draft: Draft, access: Access, *, quiet: bool) 
         spans = await has_transactions(client)
     with Progress(quiet=quiet) as progress:
         for rounds_left in reversed(range(ROUNDS + 1)):
-            seen = await look(address, access, sound=False)
+            seen = await survey(address, access)
             heads = heads_of(seen)
             if not has_one_owner_each(seen, heads):
                 await trio.sleep(SETTLE_SECONDS)

@@ -1,12 +1,13 @@
 """``shardkv-admin call``: sends a command to every node."""
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from typing import Any
 
 import click
 
+from shardkv.declaration.redaction import redacted
 from shardkv.errors import ReplyError
+from shardkv.utf8 import to_bytes, to_text
 
 from ..access import Access, access_options, json_option
 from ..address import Address, address_word
@@ -24,6 +25,13 @@ def plain(reply: Reply) -> Any:
     if isinstance(reply, bytes):
         return reply.decode("utf-8", "backslashreplace")
     return [plain(item) for item in reply] if isinstance(reply, list) else reply
+
+
+def _without_secrets(words: tuple[str, ...]) -> list[str]:
+    shown: Sequence[bytes] = [to_bytes(word) for word in words]
+    for name in (words[0], "|".join(words[:2])):
+        shown = redacted(name.lower(), shown)
+    return [to_text(word) for word in shown]
 
 
 @click.command("call", context_settings={"ignore_unknown_options": True, "allow_interspersed_args": False})
@@ -59,7 +67,7 @@ def call(address: Address, words: tuple[str, ...], only: str | None, access: Acc
         emit(
             {
                 "command": "call",
-                "words": list(words),
+                "words": _without_secrets(words),
                 "replies": {str(node.address): reply for node, reply, _ in results},
             }
         )

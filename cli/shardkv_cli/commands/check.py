@@ -1,13 +1,9 @@
 """``shardkv-admin check``: verifies slot coverage, node health and agreement. Read-only."""
 
-from __future__ import annotations
-
 import sys
 from typing import Any
 
 import click
-
-from shardkv.moved import keep_old_names
 
 from ..access import Access, access_options, json_option
 from ..address import Address, address_word
@@ -23,7 +19,8 @@ from ..advice.examination import (
     single_copies,
     unmet_intentions,
 )
-from ..advice.findings import Finding as Finding
+from ..advice.findings import Finding
+from ..advice.losses import what_can_be_lost
 from ..advice.remedies import remedy
 from ..advice.replica_data import compare_replicas, differing_replicas
 from ..advice.risks import risks
@@ -56,6 +53,7 @@ def document(seen: Survey, findings: list[Finding]) -> dict[str, Any]:
         "ok": not any(finding.serious for finding in findings),
         "problems": listed(True),
         "warnings": listed(False),
+        "losses": list(what_can_be_lost(seen)),
         "nodes": [{**node_document(node), "replicas": copies[node.line.id]} for node in seen.nodes],
     }
 
@@ -73,6 +71,8 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool, data: 
     has as many keys as its primary, no slot is open, and all shards have the same search definitions and functions.
     Every primary with slots must accept writes. Otherwise it says what clients notice, the cause and the next step;
     --json lists every symptom.
+
+    For a healthy cluster it says which acknowledged writes a crash, a failover or a lost disk can lose.
 
     Warns, with the repair, of each host or zone whose loss would stop writes or lose data, of unevenly spread primaries
     and replicas, of replicas whose options keep them from being elected, and of certificates that expire soon.
@@ -115,6 +115,8 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool, data: 
             equal = sum(not (result.differs or result.failure) for result in replicas)
             total = sum(node.line.primary is not None for node in seen.nodes)
             show(f"{equal} of {total} replica(s) have their primary's data.")
+        if not (problems or diagnosis):
+            show(*map(printable, what_can_be_lost(seen)))
         if problems or not diagnosis:
             show(summary(seen, problems))
     sys.exit(PROBLEM if problems else OK)
@@ -137,6 +139,3 @@ def summary(seen: Survey, problems: int) -> str:
         f"Healthy: {SLOTS} slots served by {len(primaries)} primaries with {replicas} replica(s) each, "
         f"and all {len(seen.nodes)} nodes agree.{caveat}"
     )
-
-
-keep_old_names(__name__, "shardkv_cli.advice.examination")

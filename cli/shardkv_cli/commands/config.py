@@ -1,22 +1,20 @@
 """``shardkv-admin config``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import AsyncExitStack
 from typing import Final
 
 import click
 
-from shardkv.config.quoting import to_bytes, to_text
+from shardkv.utf8 import to_bytes, to_text
 
 from ..access import Access, access_options, json_option
 from ..address import Address, address_word
 from ..client import Client, connect, each
+from ..cluster.change_options import look
 from ..exits import Failure, run
 from ..render import errors_as_json, finish, show
 from ..shell_commands import quote
-from ..survey.asking import survey
 from ..survey.configuration import Shared, configuration_of, shared_of
 from ..survey.reports import NodeReport
 
@@ -74,9 +72,7 @@ def _request(verb: str, arguments: Sequence[str]) -> list[bytes]:
 async def _require_shared(client: Client) -> Shared:
     shared = await shared_of(client)
     if shared is None:
-        raise Failure(
-            f"{client.address} refuses CLUSTER SHARED: it runs a version before 0.5.0, or this user lacks rights"
-        )
+        raise Failure(f"{client.address} refuses CLUSTER SHARED: it is no node of shardkv, or this user lacks rights")
     return shared
 
 
@@ -95,7 +91,7 @@ async def _show(address: Address, access: Access, as_json: bool) -> None:
 async def _change(address: Address, request: Sequence[bytes], access: Access) -> dict[Address, str]:
     """Returns the nodes that do not have the change, each with the reason. Connects to all of them first, since the
     change may end this user's password."""
-    others = [node for node in (await survey(address, access)).nodes if node.address != address]
+    others = [node for node in (await look(address, access, sound=False)).nodes if node.address != address]
     async with AsyncExitStack() as stack:
 
         async def reach(node: NodeReport) -> Client:
@@ -108,7 +104,7 @@ async def _change(address: Address, request: Sequence[bytes], access: Access) ->
                 return "cannot be reached, and takes the change over when it returns"
             shared = await shared_of(reached)
             if shared is None:
-                return "runs a version before 0.5.0, and takes the change over once it is upgraded"
+                return "does not say whether it has the change"
             return "" if shared.digest == digest else "does not have the change yet; see the nodes' logs"
 
         client, clients = await stack.enter_async_context(connect(address, access)), await each(others, reach)

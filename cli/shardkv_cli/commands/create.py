@@ -4,30 +4,33 @@ Nothing is changed until all nodes pass the checks. These are repeated after the
 long time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import chain
 
 import click
 
+from shardkv.cluster.quorum.agreement import Cause
+
 from ..access import Access, access_options, json_option, wait_option
 from ..address import Address, address_word, address_words
 from ..client import Client, all_or_first_failure, connect, each
+from ..cluster.bus_secret import give_secret
 from ..cluster.forming import NotMet, examine_one, form, poll_members
 from ..cluster.preflight import require_compatible
 from ..exits import Failure, Unchanged, run
-from ..planning.plan import ClusterPlan, Member, PlanError, plan
+from ..planning.plan import ClusterPlan, Member, PlanError, default_replicas, plan
 from ..planning.single_endpoint import (
     endpoint_port_option,
     make_single_endpoint,
     open_endpoints,
     single_endpoint_option,
 )
+from ..planning.survival import survival
 from ..planning.tables import plan_document, plan_table, plan_warnings
 from ..render import Progress, emit, errors_as_json, show
 from ..survey.asking import read_options, read_view
 from ..survey.intentions import HOST_CHANGE, WANTED_REPLICAS, store
+from ..survey.node_info import no_quorum_in
 from ..survey.view import parse_info
 
 
@@ -56,7 +59,7 @@ async def refuse_without_login(members: Sequence[Member], access: Access) -> Non
         async with connect(member.address, access) as client:
             names = ("requirepass", "masterauth", "cluster-auth-secret", "cluster-auth-secret-accepted")
             options = await read_options(client, *names)
-        # Skip the check if the user may not read the options. A release that has the last one logs in by the secret.
+        # Skip the check if the user may not read the options. A server with the last one logs in by the secret.
         asked, given, secret, accepted = map(options.get, names)
         return bool(asked) and given == "" and not (secret and accepted is not None)
 
@@ -77,6 +80,8 @@ async def apply(design: ClusterPlan, access: Access, wait: float, progress: Prog
     """
     try:
         await form(design, access, wait, progress)
+        if design.voters:
+            await poll_members("Nodes that know their durability", design.members, access, wait, progress, has_derived)
         await poll_members("Replicas in sync", design.replicas, access, wait, progress, copies)
     except Failure as failure:
         if isinstance(failure, NotMet) and await undo(design, access):
@@ -100,6 +105,13 @@ async def undo(design: ClusterPlan, access: Access) -> bool:
     await each(design.members[1:], reset)
     await each(design.members[:1], reset)  # last, because the others try to meet it
     return all(alone is True for alone in await each(design.members, is_alone))
+
+
+async def has_derived(client: Client) -> str | None:
+    """A node of a cluster with voters has ``durability quorum``, or a lasting reason for not having it."""
+    no_quorum = no_quorum_in(parse_info(await client.text("INFO", "replication")))
+    is_waiting = no_quorum is not None and no_quorum.cause in (Cause.NO_VOTERS, Cause.WAITING)
+    return f"lacks durability quorum, because {no_quorum.text}" if no_quorum and is_waiting else None
 
 
 async def copies(client: Client) -> str | None:
@@ -126,6 +138,7 @@ async def examine_and_apply(design: ClusterPlan, access: Access, wait: float, pr
     fresh = await examine([member.address for member in design.members], access)
     if [member.id for member in fresh] != [member.id for member in design.members]:
         raise Unchanged("the nodes have changed their ids since the plan was made")
+    await give_secret([member.address for member in design.members], access)
     await apply(design, access, wait, progress)
 
 
@@ -143,7 +156,12 @@ def document(design: ClusterPlan, result: str) -> dict[str, object]:
     required=True,
     callback=lambda context, parameter, words: tuple(chain.from_iterable(words)),
 )
-@click.option("--replicas", type=click.IntRange(min=0), default=0, show_default=True, help="Replicas of each primary.")
+@click.option(
+    "--replicas",
+    type=click.IntRange(min=0),
+    show_default="one on each other host, up to two",
+    help="Replicas of each primary.",
+)
 @click.option(
     "--witness",
     "witnesses",
@@ -163,7 +181,7 @@ def document(design: ClusterPlan, result: str) -> dict[str, object]:
 @json_option
 def create_cluster(
     addresses: tuple[Address, ...],
-    replicas: int,
+    replicas: int | None,
     witnesses: tuple[Address, ...],
     endpoint_port: int | None,
     single_endpoint: bool,
@@ -176,20 +194,22 @@ def create_cluster(
     """Create a cluster from running, empty nodes.
 
     Verifies the nodes, their secrets and TLS settings, shows the planned primaries, slots and replicas (those of a
-    shard on different hosts and in different zones where possible), asks for confirmation, applies the plan, and waits
-    until every node agrees and every replica has its data. A cluster on three or more hosts, or with fewer than three
-    primaries, gets voters. A node that holds keys or is part of a cluster already is refused, and nothing is changed.
-    If the nodes cannot reach each other, they are reset.
+    shard on different hosts and in different zones where possible) and what the cluster will survive, asks for
+    confirmation, applies the plan, and waits until every node agrees and every replica has its data. Nodes whose
+    launchers have made up their secrets all get the same one. A cluster on three or more hosts, or with fewer than
+    three primaries, gets voters. A node that holds keys or is part of a cluster already is refused, and nothing is
+    changed. If the nodes cannot reach each other, they are reset.
     """
     with errors_as_json(as_json, command="create-cluster", result="failed"):
         members = run(lambda: examine(addresses + witnesses, access))
-        design = design_for(members[: len(addresses)], replicas, members[len(addresses) :])
-        show(*run(lambda: require_compatible(members, access, replicas=replicas > 0)), err=True)
-        if replicas or single_endpoint or endpoint_port:
+        wanted = default_replicas(members[: len(addresses)]) if replicas is None else replicas
+        design = design_for(members[: len(addresses)], wanted, members[len(addresses) :])
+        show(*run(lambda: require_compatible(members, access, replicas=wanted > 0)), err=True)
+        if wanted or single_endpoint or endpoint_port:
             run(lambda: refuse_without_login(members, access))
         # With --json stdout is reserved, but the plan must still be shown before the prompt.
         if not as_json or not (yes or dry_run):
-            show(plan_table(design), *plan_warnings(design), err=as_json)
+            show(plan_table(design), *plan_warnings(design), *survival(design), err=as_json)
         if dry_run:
             report(design, "planned", as_json, "Nothing was changed (--dry-run). The commands would be:")
             return
@@ -204,7 +224,7 @@ def create_cluster(
         with Progress(quiet=as_json) as progress:
             run(lambda: examine_and_apply(design, access, wait, progress))
         places = [member.address for member in members]
-        run(lambda: store(places, {WANTED_REPLICAS: str(replicas), HOST_CHANGE: ""}, access))
+        run(lambda: store(places, {WANTED_REPLICAS: str(wanted), HOST_CHANGE: ""}, access))
     report(design, "created", as_json, f"The cluster is ready: all {len(design.members)} nodes agree.")
 
 

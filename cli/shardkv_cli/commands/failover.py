@@ -1,13 +1,10 @@
 """``shardkv-admin failover``: promotes one replica, or as many as it takes to spread the primaries over the hosts."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 from typing import Final
 
 import click
-import trio
 
 from ..access import Access
 from ..address import Address, address_word
@@ -21,7 +18,7 @@ from ..render import errors_as_json, finish, print_lines
 from ..survey.asking import read_view, survey
 from ..survey.copies import heirs_of
 from ..survey.reports import NodeReport, Survey
-from ..waiting import POLL_SECONDS, until
+from ..waiting import until, within
 from .members import all_nodes_see
 
 #: Seconds that ``failover`` waits for a replica to get its link, or to join the in-sync set.
@@ -44,13 +41,18 @@ async def best_replica(seen: Survey, primary: NodeReport, access: Access) -> Nod
 
 async def require_electable(seen: Survey, replica: NodeReport, access: Access, *, force: bool) -> None:
     """Raises Failure if a failover to this replica would only pause the writes and time out."""
-    deadline = trio.current_time() + CATCH_UP_SECONDS
-    while (obstacle := failover_obstacle(seen, replica, force=force)) is not None:
-        if not obstacle.passing or trio.current_time() > deadline:
-            raise Unchanged(f"{replica.address} cannot take over: {obstacle.text}")
-        await trio.sleep(POLL_SECONDS)
-        seen = await survey(seen.asked, access)
-        replica = find(seen, replica.line.id)
+    obstacle = failover_obstacle(seen, replica, force=force)
+
+    async def is_decided() -> bool:
+        nonlocal obstacle
+        now = await survey(seen.asked, access)
+        obstacle = failover_obstacle(now, find(now, replica.line.id), force=force)
+        return obstacle is None or not obstacle.passing
+
+    if obstacle is not None and obstacle.passing:
+        await within(CATCH_UP_SECONDS, is_decided)
+    if obstacle is not None:
+        raise Unchanged(f"{replica.address} cannot take over: {obstacle.text}")
 
 
 async def promote_replica(successor: NodeReport, access: Access, *words: str) -> None:
@@ -139,7 +141,7 @@ def failover(
         successor = run(lambda: best_replica(seen, named, access)) if named.line.is_primary else named
         old = next((head for head in seen.nodes if head.line.id == successor.line.primary), None)
         line = f"{successor.address} takes the place of {old.address if old is not None else 'its primary'}"
-        # Whether a takeover would erase keys is the node's decision, which those before 0.11.0 do not make.
+        # Whether any other takeover would erase keys is the node's decision.
         if successor.failure is None and (
             (force and not successor.has_copy) or (takeover and successor.has_data_of_another_shard)
         ):

@@ -10,8 +10,6 @@ out of date, or while only a replica has the keys of such a slot.
 Shards whose search definitions or functions differ get the latest version of each (``definitions.py``).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -21,7 +19,7 @@ from ..access import Access
 from ..address import Address, address_word
 from ..advice.remedies import for_lost_node, has_lost_most_voters
 from ..advice.stale_nodes import stale_nodes
-from ..cluster.change_options import changing_options, primaries_of
+from ..cluster.change_options import changing_options, look, primaries_of
 from ..cluster.migration.mover import Mover
 from ..confirmation import confirmed
 from ..exits import Failure, Unchanged, run
@@ -202,7 +200,7 @@ def fix(
     If slots stay unserved because nodes are down, it says what to do, and exits with 1.
     """
     with errors_as_json(as_json, command="fix", result="failed"):
-        seen = run(lambda: survey(address, access))
+        seen = run(lambda: look(address, access, sound=False))
         todo, lost = repairs(seen), lost_primaries(seen) if give_up_lost_slots else []
         _require_current_files(seen, todo, concerns_all=bool(lost))
         run(lambda: _require_certainty(seen, access, may_lose_keys=give_up_lost_slots))

@@ -1,15 +1,13 @@
 """``shardkv-admin import``: moves another server's keys into the cluster, or starts a live import (``live/``)."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
-from collections.abc import AsyncGenerator, Callable, Mapping
+from collections.abc import AsyncGenerator, Callable, Iterable, Mapping
 from contextlib import AsyncExitStack, aclosing
 from dataclasses import dataclass
 from functools import wraps
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import click
 
@@ -21,7 +19,7 @@ from shardkv.persist.rdb.opcodes import VALKEY_PATH_HASH
 
 from ..access import Access, tls_context
 from ..address import USUAL_PORT, Address, Place, address_word, name_place, place_word
-from ..client import Client, connect
+from ..client import Client, Refused, connect
 from ..cluster.change_options import changing_options, primaries_of
 from ..cluster.key_count import KeyCount, KeysMissing, evicted_keys, time_of
 from ..cluster.migration.by_key import MIGRATE_TIMEOUT_MS
@@ -29,17 +27,17 @@ from ..confirmation import confirmed
 from ..exits import Failure, Unchanged, Unverified, run
 from ..live.changes import shown
 from ..live.command import ImportOptions, import_live
-from ..live.servers import page_in
+from ..live.marks import same
+from ..live.servers import page_in, spare_idle_times
 from ..module_data import requests_of_server
 from ..numbers import FloatRange
 from ..render import Progress, errors_as_json, finish, show
 from ..server_texts import Error, says
+from ..shell_commands import redis_cli_options
 from ..survey.owners import survey_owners
 from ..survey.reports import NodeReport, Survey, slots_of
 from ..survey.view import keys_in, parse_info
 from .restore import define
-
-R = TypeVar("R")
 
 SCAN_COUNT = 500
 FILE: Final = click.Path(exists=True, dir_okay=False)
@@ -60,7 +58,7 @@ def typed_word(word: str) -> Typed:
     return Typed(place_word(word), "://" in word)
 
 
-def resolve_roles(command: Callable[..., R]) -> Callable[..., R]:
+def resolve_roles[R](command: Callable[..., R]) -> Callable[..., R]:
     """With --from the argument is the cluster, and its URL's password and TLS settings apply to it. A URL alone is the
     source of a live import."""
 
@@ -94,7 +92,11 @@ def resolve_roles(command: Callable[..., R]) -> Callable[..., R]:
 @click.option("--from-cacert", type=FILE, metavar="FILE", help="Trusted CA certificates for the source.")
 @click.option("--from-cert", type=FILE, metavar="FILE", help="Client certificate for the source.")
 @click.option("--from-key", type=FILE, metavar="FILE", help="Its key.")
-@click.option("--copy", is_flag=True, help="With --from: keep the keys on the source too.")
+@click.option(
+    "--copy",
+    is_flag=True,
+    help="With --from: keep the keys on the source too. They always stay if the cluster may evict keys.",
+)
 @click.option(
     "--replace",
     is_flag=True,
@@ -114,7 +116,11 @@ def resolve_roles(command: Callable[..., R]) -> Callable[..., R]:
     "--hold",
     type=FloatRange(min=1, max=3600),
     metavar="SECONDS",
-    help="With a URL: once caught up, pause writes on the source for this long, copy the last ones, and exit.",
+    help="With a URL: once caught up, pause writes on the source, copy the last ones within this time, and exit. The "
+    "source then stays closed for writes.",
+)
+@click.option(
+    "--rehearse", is_flag=True, help="With a URL: free the source again after the cutover, so that a later run resumes."
 )
 @click.option(
     "--position",
@@ -136,6 +142,7 @@ def import_keys(
     to: Address | None,
     wait: bool,
     hold: float | None,
+    rehearse: bool,
     position: Path | None,
     yes: bool,
     dry_run: bool,
@@ -151,7 +158,7 @@ def import_keys(
 
     A live import that follows its source does the cutover on SIGUSR1, as with --hold 60.
 
-    To resume after an interruption, run it again (with --from and --copy, add --replace).
+    To resume after an interruption, run it again.
     """
     outside = source or address
     credentials = (from_password, from_user) if from_password else (outside.password, outside.user)
@@ -160,14 +167,17 @@ def import_keys(
     if source is None:
         if copy:
             raise click.UsageError("--copy is for --from: a live import leaves all keys where they are")
+        if rehearse and wait and hold is None:
+            raise click.UsageError("--wait exits before any cutover: give --rehearse with --hold SECONDS")
         with errors_as_json(as_json, command="import", result="failed"):
-            import_options = ImportOptions(replace, wait, hold, position, yes, dry_run, as_json)
+            redis_cli = redis_cli_options(credentials[1], *files, tls=secure is not None)
+            import_options = ImportOptions(replace, wait, hold, position, yes, dry_run, as_json, rehearse, redis_cli)
             old = Access(*credentials, access.timeout, secure, *_SOURCE_OPTIONS)
             import_live(address.address, old, to or Address("127.0.0.1", USUAL_PORT), access, import_options)
         return
-    if to is not None or wait or hold is not None or position is not None:
+    if to is not None or wait or hold is not None or rehearse or position is not None:
         raise click.UsageError(
-            "--to, --wait, --hold and --position are for a live import (import redis://HOST --to NEW)"
+            "--to, --wait, --hold, --rehearse and --position are for a live import (import redis://HOST --to NEW)"
         )
     limit = access.timeout + MIGRATE_TIMEOUT_MS / 1000
     tls = secure if any(files) else access.tls or secure
@@ -204,6 +214,9 @@ def migrate_all(
                 return keys_in(info)
 
         total = run(examine)
+        if not copy and (evicting := run(lambda: _first_that_evicts(heads, access))):
+            copy = True
+            show(f"Warning: {server} keeps its keys, because {evicting} evicts keys at its maxmemory.", err=True)
         if dry_run:
             finish("import", "planned", as_json, f"Would import {total} key(s) from {server}.", keys=total)
             return
@@ -214,7 +227,21 @@ def migrate_all(
     finish("import", "done", as_json, f"{brought} key(s) imported.", keys=brought)
 
 
-async def _scan(source: Client) -> AsyncGenerator[list[bytes], None]:
+async def _may_evict(node: Client) -> bool:
+    """Whether a node drops keys when it is full. Raises Failure."""
+    memory = parse_info(await node.text("INFO", "memory"))
+    return memory.get("maxmemory", "0") != "0" and memory.get("maxmemory_policy") != "noeviction"
+
+
+async def _first_that_evicts(nodes: Iterable[NodeReport], access: Access) -> Address | None:
+    for node in nodes:
+        async with connect(node.address, access) as client:
+            if await _may_evict(client):
+                return node.address
+    return None
+
+
+async def _scan(source: Client) -> AsyncGenerator[list[bytes]]:
     """The pages of one whole SCAN."""
     cursor = None
     while cursor != b"0":
@@ -268,6 +295,7 @@ async def bring(
     brought, missing = 0, None
     async with AsyncExitStack() as stack:
         client = await stack.enter_async_context(connect(source, outside))
+        await spare_idle_times(client)
         progress = stack.enter_context(Progress(quiet=quiet))
         places = {node.address for node in owners.values()}
         targets = {place: await stack.enter_async_context(connect(place, access)) for place in places}
@@ -277,6 +305,8 @@ async def bring(
             for key in keys:
                 groups[owners[key_slot(key)].address].append(key)
             for place, group in groups.items():
+                if not copy and await _may_evict(targets[place]):
+                    raise Failure(f"{place} may evict keys now, so no more are moved: run the command again")
                 try:
                     await _migrate(client, targets[place], group, options)
                 except KeysMissing as error:  # The check for eviction follows.
@@ -304,7 +334,14 @@ async def _migrate(source: Client, target: Client, keys: list[bytes], options: l
     ttls = await source.many([("PTTL", key) for key in keys])
     blessed = await _blessed_among(source, keys)
     place = target.address
-    await source.ask("MIGRATE", place.host, place.port, "", 0, MIGRATE_TIMEOUT_MS, *options, "KEYS", *keys)
+    request: list[str | int] = ["MIGRATE", place.host, place.port, "", 0, MIGRATE_TIMEOUT_MS, *options]
+    try:
+        await source.ask(*request, "KEYS", *keys)
+    except Refused as refusal:
+        if not (says(refusal.reply, Error.TARGET_HAS_KEY) and await _has_arrived(source, target, keys)):
+            raise
+        if "COPY" not in options:
+            await source.ask(*request, "REPLACE", "KEYS", *keys)
     for reply in await target.many(list(map(bless_request, blessed))) if blessed else ():  # MIGRATE leaves that out.
         if isinstance(reply, ReplyError) and not says(reply, Error.NO_KEY):
             raise Failure(f"{place} has taken blessed keys, but answered BLESS with: {reply.text}")
@@ -312,6 +349,17 @@ async def _migrate(source: Client, target: Client, keys: list[bytes], options: l
     for key, ttl in zip(keys, ttls, strict=True):
         await count.expect(target, 0, key, now + ttl if isinstance(ttl, int) and ttl != -1 else None)
     await count.finish()
+
+
+async def _has_arrived(source: Client, target: Client, keys: list[bytes]) -> bool:
+    """Whether the target has the values of all these keys that the source still has, as after an earlier run. They are
+    read one by one, because they may be large. Raises Failure."""
+    for key in keys:
+        if not isinstance(payload := await source.ask("DUMP", key), bytes):
+            continue
+        if not (isinstance(there := await target.ask("DUMP", key), bytes) and same(payload, there)):
+            return False
+    return True
 
 
 async def _blessed_among(source: Client, keys: list[bytes]) -> list[bytes]:

@@ -8,29 +8,27 @@ It removes a member that has failed, without the verdict that this member is los
 primary serves, and every peer has copied its data. The operator has also left that member out of the peers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import click
-import trio
 
 from ..access import Access, access_options, json_option, wait_option
 from ..address import Address, address_word
 from ..client import all_or_first_failure, connect, each
+from ..cluster.change_options import look
 from ..cluster.forming import examine_one, form
 from ..cluster.voters import change_voters
 from ..exits import Failure, run
 from ..planning.plan import FEWEST_VOTERS, MOST_VOTERS, ClusterPlan, arrange
 from ..render import Progress, errors_as_json, finish, show
-from ..survey.asking import read_view, survey
+from ..survey.asking import read_view
 from ..survey.reports import NodeReport, Survey
 from ..survey.verdicts import has_failed, was_reset
 from ..survey.view import NodeLine
-from ..waiting import PATIENCE
+from ..waiting import PATIENCE, remaining
 from .members import attach, join, remove_from_cluster, without_ban
 
-_PAUSE_SECONDS = 0.5
+_PAUSES = (0.5, 0.5)
 
 View = tuple[NodeLine, ...]
 
@@ -52,13 +50,13 @@ async def advance(node: Address, peers: Sequence[Address], access: Access) -> st
     if any(line.slots for line in own):
         # A new node never hears of its failed predecessor, so the member that knows most nodes is asked.
         ours = {node: own} | {peer: view for peer, view in known.items() if _id_in(own) in {line.id for line in view}}
-        seen = await survey(max(ours, key=lambda place: len(ours[place])), access)
+        seen = await look(max(ours, key=lambda place: len(ours[place])), access, sound=False)
         return await _settle(seen, _id_in(own), views, access)
     if _id_in(own) not in map(_id_in, known.values()):
         raise Failure("this node is not one of the peers that answer, so nothing was changed")
     for peer, view in known.items():
         if any(line.slots for line in view):
-            seen = await survey(peer, access)
+            seen = await look(peer, access, sound=False)
             # The primary may be waiting for the vote of a node that was reset.
             is_missed = any(was_reset(seen, each) for each in seen.nodes if each.line.id == _id_in(own))
             primary = _serving_primary(seen, may_lack_votes=is_missed)
@@ -126,20 +124,20 @@ async def _settle(seen: Survey, own: str, views: Sequence[View | Failure], acces
 
 async def converge(node: Address, peers: Sequence[Address], access: Access, wait: float) -> None:
     """Take steps until none is left, and report them on stderr. Raises Failure after ``wait`` seconds."""
-    deadline, last = trio.current_time() + wait, ""
-    while True:
+    last = ""
+
+    async def step() -> str:
+        nonlocal last
         try:
             news = await advance(node, peers, access)
         except Failure as failure:
             news = f"waiting: {failure.message}"
-        if not news:
-            return
-        if trio.current_time() > deadline:
-            raise Failure(f"{node} has not joined after {wait:g} s; {news}. The same command goes on from here")
-        if news != last:
-            show(news, err=True)
-        last = news
-        await trio.sleep(_PAUSE_SECONDS)
+        if news and news != last:
+            show(last := news, err=True)
+        return news
+
+    if news := await remaining(step, wait, _PAUSES):
+        raise Failure(f"{node} has not joined after {wait:g} s; {news}. The same command goes on from here")
 
 
 @click.command("join")

@@ -1,7 +1,5 @@
 """``shardkv-admin add-node``, ``remove-node``, ``replicate``: membership and roles."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -10,7 +8,6 @@ from ipaddress import ip_address
 from typing import Literal
 
 import click
-import trio
 
 from shardkv.errors import ReplyError
 
@@ -18,6 +15,7 @@ from ..access import Access
 from ..address import Address, address_word
 from ..advice.remedies import for_lost_node
 from ..client import Client, Refused, all_or_first_failure, connect, each, is_loading
+from ..cluster.bus_secret import give_secret
 from ..cluster.change_options import (
     changing_options,
     data_loss_option,
@@ -30,7 +28,7 @@ from ..cluster.change_options import (
     protect_copy_now,
 )
 from ..cluster.forecast import forecast_memory, require_room
-from ..cluster.forming import NotMet, examine_one, invite
+from ..cluster.forming import NotMet, examine_one
 from ..cluster.migration.mover import Mover, require_writable
 from ..cluster.preflight import NETWORK_ADVICE, require_compatible
 from ..cluster.voters import change_voters, voters_without
@@ -50,7 +48,8 @@ from ..survey.copies import running_replicas
 from ..survey.intentions import WANTED_REPLICAS
 from ..survey.reports import AnsweringNode, NodeReport, Survey
 from ..survey.verdicts import require_lost, without_reset_nodes
-from ..waiting import POLL_SECONDS, until
+from ..waiting import remaining, until
+from .own_libraries import save_own_libraries
 from .reshard import lines_of
 
 #: How long it may take until all nodes have connected to a new one.
@@ -83,9 +82,11 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
 async def _introduce(seen: Survey, member: Member, primary: NodeReport | None, access: Access) -> None:
     seen = without_reset_nodes(seen)
     first = next(node for node in seen.nodes if node.failure is None)
+    await give_secret([first.address, member.address], access)
     async with connect(member.address, access) as client, connect(first.address, access) as friend:
         for warning in await match_options(client, friend, await configurations(seen, access)):
             show(warning, err=True)
+        await save_own_libraries(client, friend)
         if primary is None:  # a replica gets the functions with its primary's data
             await _copy_functions(friend, client, member.address)
         # This tool may have reached the cluster at a loopback address, which means nothing on another host.
@@ -96,18 +97,18 @@ async def _introduce(seen: Survey, member: Member, primary: NodeReport | None, a
         if contact.is_loopback and not member.is_loopback:  # A host often knows its own name as 127.0.1.1.
             meet = partial(friend.ask, *member.meeting)
         await meet()
-        if access.password:
-            await invite(first.address, [member], access)
-        deadline = trio.current_time() + MEET_SECONDS
-        while unlinked := await _nodes_without_link(seen, member, access):
-            if trio.current_time() > deadline:
-                raise NotMet(
-                    f"after {MEET_SECONDS:g} s there is still no link from {', '.join(map(str, unlinked))} "
-                    f"to {member.address} (bus port {member.bus_port}): {NETWORK_ADVICE}"
-                )
-            await trio.sleep(POLL_SECONDS)
-            if len(await read_view(client)) == 1:  # its handshake has timed out
+
+        async def without_link() -> list[Address]:
+            unlinked = await _nodes_without_link(seen, member, access)
+            if unlinked and len(await read_view(client)) == 1:  # its handshake has timed out
                 await meet()
+            return unlinked
+
+        if unlinked := await remaining(without_link, MEET_SECONDS):
+            raise NotMet(
+                f"after {MEET_SECONDS:g} s there is still no link from {', '.join(map(str, unlinked))} "
+                f"to {member.address} (bus port {member.bus_port}): {NETWORK_ADVICE}"
+            )
         if primary is not None:
 
             async def knows() -> bool:
@@ -409,8 +410,8 @@ async def give_up_everywhere(seen: Survey, lost: Sequence[NodeReport], access: A
 
     if any(all_or_first_failure(await each([node for node in seen.nodes if node.failure is None], refuses))):
         show(
-            "Warning: not all nodes have accepted CLUSTER GIVEUP, which needs version 0.10.0 and this user's "
-            "permission. A lost node that starts again with its files may not be kept out.",
+            "Warning: not all nodes have accepted CLUSTER GIVEUP, which needs shardkv and this user's permission. "
+            "A lost node that starts again with its files may not be kept out.",
             err=True,
         )
 

@@ -8,8 +8,6 @@
 Each step depends only on the cluster's state, so an interrupted run can be repeated. No option is changed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import replace
 from typing import Any
@@ -23,7 +21,7 @@ from ..advice.examination import examine, single_copies
 from ..advice.recovery_plan import next_takeover, obstacles, plan_shards, require_named
 from ..advice.remedies import absent_nodes, has_lost_most_voters
 from ..client import Refused
-from ..cluster.change_options import UNSAFE, changing_options, names_of, primaries_of
+from ..cluster.change_options import UNSAFE, changing_options, look, names_of, primaries_of
 from ..cluster.migration.mover import Mover
 from ..cluster.voters import change_voters
 from ..confirmation import confirmed
@@ -96,7 +94,7 @@ class Recovery:
 
         async def is_clear() -> bool:
             nonlocal seen, reason
-            seen = await survey(self._address, self._access)
+            seen = await look(self._address, self._access, sound=False)
             reason = obstacle(seen)
             return not reason
 
@@ -115,7 +113,8 @@ def _unfinished(seen: Survey) -> str:
     """What the cluster still lacks. A replica that needs a full sync may take longer."""
     for node in seen.nodes:
         if node.line.slots and not is_serving(node):
-            return f"{node.address} does not serve: {node.failure or node.not_ready or node.state}"
+            why = node.not_ready if node.failure is None else node.failure
+            return f"{node.address} does not serve: {why or node.state}"
     return next(
         (each.text for each in examine(seen) if each.kind in UNSAFE - {"open-slot"} | {"state", "unlinked"}), ""
     )

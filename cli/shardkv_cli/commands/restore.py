@@ -1,123 +1,67 @@
-"""``shardkv-admin restore``: all functions, search indexes and keys of a backup into a cluster.
+"""``shardkv-admin restore``: the functions, search indexes and keys of a backup into a cluster.
 
 The layout may differ from the original: each key goes to its slot's current owner, and functions to all owners.
 The folder is verified before the first write, and every key is looked up after the last.
 """
 
-from __future__ import annotations
-
 import functools
-from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import AsyncExitStack, suppress
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 import click
 from click.types import convert_type
 
-from shardkv.config import Config
 from shardkv.errors import ReplyError
-from shardkv.persist.rdb.events import Key
-from shardkv.persist.rdb.packing import Packing
-from shardkv.values.timed import TimedCollection
 
 from ..access import Access
 from ..address import Address, address_word
-from ..client import Client, connect, each
+from ..client import connect, each
 from ..cluster.change_options import changing_options, if_unfinished, primaries_of
-from ..cluster.key_count import KeyCount, evicted_keys
+from ..cluster.key_count import evicted_keys
 from ..confirmation import confirmed
 from ..exits import Failure, Unchanged, Unverified, run
-from ..files.backup_manifest import saved_slots
+from ..files.backup_configuration import SavedConfiguration, read_configuration
 from ..files.check_backup import Verified, verify
 from ..files.point_in_time import restore_folders, unix_seconds
-from ..files.snapshot_contents import Contents, keys_of, read_contents
 from ..module_data import requests_for
-from ..render import Progress, errors_as_json, finish, show
-from ..restoring import restore_request
+from ..render import errors_as_json, finish, show
+from ..restoration.chosen_keys import ChosenKeys, KeyFilter
+from ..restoration.configuration import described, refuse_unfitting, set_options, set_users
+from ..restoration.loading import ChangedSnapshots, count_keys, send_keys
+from ..restoration.preview import Preview
 from ..server_texts import Error, says
 from ..survey.owners import survey_owners
-from ..survey.reports import NodeReport, Survey, slots_of
-from ..survey.view import parse_info
+from ..survey.reports import NodeReport, Survey
 
-#: Requests, and about how many bytes, that a node gets before its replies are read.
-PORTION: Final = 200
-PORTION_BYTES: Final = 4 << 20
 _UNFINISHED: Final = (
     "the backup is restored in part. A second run finishes it, but also brings back the keys that clients have deleted "
     "since, such as finished jobs"
 )
 
-Request: TypeAlias = tuple[bytes, ...]
-#: The slots whose keys are restored, by the name of the snapshot; None for all slots.
-SavedSlots: TypeAlias = Mapping[str, frozenset[int] | None]
 
+@dataclass(frozen=True, slots=True)
+class Wishes:
+    """What the command line asks of a restore into a running cluster."""
 
-def restores_of(
-    path: Path, contents: Contents | None = None, slots: SavedSlots | None = None
-) -> Iterator[tuple[int, int, Request]]:
-    """The keys of a snapshot as (database, slot, RESTORE without REPLACE); all else goes to ``contents``. ``slots``
-    come from the manifest by default. Raises Failure for a file that is not a complete snapshot."""
-    packing, wanted = Packing.of(Config()), (slots or saved_slots(path.parent)).get(path.name)
-    for database, slot, key in keys_of(path, wanted, contents or Contents()):
-        yield database, slot, tuple(restore_request(key, packing))
-
-
-def contents_of(path: Path) -> Contents:
-    """Read a snapshot to its end. Raises Failure."""
-    return read_contents(path, saved_slots(path.parent).get(path.name))
-
-
-class Sender:
-    """Gathers the requests for each primary and sends them in batches."""
-
-    def __init__(self, clients: dict[str, Client], owners: dict[int, str], replace: bool) -> None:
-        self._clients = clients
-        self._owners = owners
-        self._replace = (b"REPLACE",) if replace else ()
-        self._waiting: dict[str, list[Request]] = defaultdict(list)
-        self._bytes: dict[str, int] = defaultdict(int)
-        self._selected: dict[str, int] = defaultdict(int)
-        self.restored = 0
-        self.kept = 0
-
-    async def add(self, database: int, slot: int, request: Request) -> None:
-        """One key. Raises Failure if the cluster refuses it."""
-        owner = self._owners.get(slot)
-        if owner is None:
-            raise Failure(f"slot {slot} is not covered")
-        waiting = self._waiting[owner]
-        if self._selected[owner] != database:
-            self._selected[owner] = database
-            waiting.append((b"SELECT", b"%d" % database))
-        waiting.append((*request, *self._replace))
-        self._bytes[owner] += len(request[3])
-        if len(waiting) >= PORTION or self._bytes[owner] >= PORTION_BYTES:
-            await self._send(owner)
-
-    async def _send(self, owner: str) -> None:
-        requests, self._waiting[owner], self._bytes[owner] = self._waiting[owner], [], 0
-        client = self._clients[owner]
-        for request, reply in zip(requests, await client.many(requests), strict=True):
-            if isinstance(reply, ReplyError) and reply.code == "BUSYKEY":
-                self.kept += 1
-            elif isinstance(reply, ReplyError):
-                verb = request[0].decode()
-                raise Failure(f"{client.address} answered {verb} with: {reply.text} ({self.restored} keys restored)")
-            elif request[0] == b"RESTORE":
-                self.restored += 1
-
-    async def flush(self) -> None:
-        """Send what is left."""
-        for owner in list(self._waiting):
-            if self._waiting[owner]:
-                await self._send(owner)
+    keys: KeyFilter
+    replace: bool
+    partial: bool
+    config: bool
 
 
 @click.command("restore")
 @click.argument("places", nargs=-1, required=True, metavar="HOST:PORT FOLDER | --at TIME FOLDER...")
 @click.option("--replace", is_flag=True, help="Overwrite existing keys and functions instead of keeping them.")
+@click.option("--match", metavar="PATTERN", help="Only keys that match this glob-style pattern.")
+@click.option("--db", type=click.IntRange(0), help="Only keys of this database.")
+@click.option(
+    "--config",
+    is_flag=True,
+    help="Also set the backup's options and users for the cluster, and delete the users that it lists as deleted.",
+)
 @click.option(
     "--at", type=unix_seconds, metavar="TIME", help="Bring AOFs back to this second: Unix seconds or ISO 8601."
 )
@@ -136,72 +80,93 @@ def restore(
     access: Access,
     as_json: bool,
     partial: bool = False,
+    config: bool = False,
+    match: str | None = None,
+    db: int | None = None,
 ) -> None:
     """Load the functions and keys of the backup or the snapshots (*.rdb) in FOLDER into the cluster of HOST:PORT.
 
     The folder is verified first, and every key is looked up afterwards. Exit code 3 means that all keys were restored,
     but not all were found then, for example because clients have deleted some.
 
+    With --match or --db, only those keys are restored, and no function or search index. --dry-run lists the keys that
+    would be created, replaced and kept.
+
     To resume after an interruption, run it again. Keys already restored are kept, or overwritten with --replace. Keys
     that clients have deleted since come back.
 
     With --at, remove the later writes from all AOFs below the folders of stopped nodes, and keep backups.
     """
+    wishes = Wishes(KeyFilter(match, db), replace=replace, partial=partial, config=config)
     if at is None and len(places) != 2:
         raise click.UsageError("give HOST:PORT and FOLDER, or --at TIME and the folders of stopped nodes")
-    if at is not None and (replace or not all(Path(place).exists() or ":" not in place for place in places)):
-        raise click.UsageError("--at works on the folders of stopped nodes, without HOST:PORT or --replace")
+    has_address = not all(Path(place).exists() or ":" not in place for place in places)
+    if at is not None and (has_address or replace or config or wishes.keys):
+        raise click.UsageError(
+            "--at works on the folders of stopped nodes, without HOST:PORT, --replace, --match, --db or --config"
+        )
     as_folder = click.Path(path_type=Path, file_okay=False, exists=True)
-    if at is None:
-        address = convert_type(address_word)(places[0])
-        load_backup(address, as_folder(places[1]), replace, yes, dry_run, access, as_json, partial=partial)
-        return
     with errors_as_json(as_json, command="restore", result="failed"):
-        restore_folders(list(map(as_folder, places)), at, yes=yes, dry_run=dry_run, as_json=as_json, partial=partial)
+        if at is None:
+            address, folder = convert_type(address_word)(places[0]), as_folder(places[1])
+            load_backup(address, folder, wishes, access, yes=yes, dry_run=dry_run, as_json=as_json)
+        else:
+            folders = list(map(as_folder, places))
+            restore_folders(folders, at, yes=yes, dry_run=dry_run, as_json=as_json, partial=partial)
 
 
 def load_backup(
-    address: Address,
-    folder: Path,
-    replace: bool,
-    yes: bool,
-    dry_run: bool,
-    access: Access,
-    as_json: bool,
-    *,
-    partial: bool = False,
+    address: Address, folder: Path, wishes: Wishes, access: Access, *, yes: bool, dry_run: bool, as_json: bool
 ) -> None:
-    """Load the snapshots of a folder into a running cluster."""
-    with errors_as_json(as_json, command="restore", result="failed"):
-        seen = run(lambda: survey_owners(address, access))
-        backup = _restorable(folder, partial=partial, as_json=as_json)
-        slots = {entry.name: entry.saved_slots for entry in backup.intact}
-        files, found = [folder / name for name in slots], backup.intact.values()
-        keys, highest = backup.keys, max(contents.database for contents in found)
-        libraries = list(dict.fromkeys(code for contents in found for code in contents.libraries))
-        definitions = requests_for([record for contents in found for record in contents.module_data], replace=replace)
-        run(lambda: refuse_too_many_databases(seen, highest, access))
-        if dry_run:
-            finish("restore", "planned", as_json, "Nothing was changed (--dry-run).", keys=keys)
-            return
-        functions = f" and {len(libraries)} function library(s)" if libraries else ""
-        overwriting = ", overwriting those that exist" if replace else ""
-        confirmed(f"Restore {keys} key(s){functions}{overwriting}?", yes=yes)
-        loaded = run(lambda: load_functions(seen, libraries, replace, access))
-        run(lambda: define(seen, definitions, access))
-        evicted = run(lambda: _evicted_keys(seen, access))
-        with if_unfinished(_UNFINISHED):
-            sent = run(lambda: restore_keys(seen, files, keys, replace, access, quiet=as_json, slots=slots))
-        try:
-            count = run(lambda: _count_keys(seen, folder, slots, keys, access, quiet=as_json))
-        except Failure as failure:
-            raise run(functools.partial(_verdict, failure, seen, evicted, access)) from None
+    """Load the snapshots of a folder into a running cluster. Raises Failure."""
+    seen, replace = run(lambda: survey_owners(address, access)), wishes.replace
+    backup = _restorable(folder, partial=wishes.partial, as_json=as_json)
+    chosen = ChosenKeys(folder, backup.intact, wishes.keys)
+    if wishes.keys and not chosen.total:
+        raise Unchanged(f"none of the backup's {backup.keys} key(s) {wishes.keys}")
+    found = [] if wishes.keys else backup.intact.values()  # Whoever wants some keys back expects no other change.
+    libraries = list(dict.fromkeys(code for contents in found for code in contents.libraries))
+    definitions = requests_for([record for contents in found for record in contents.module_data], replace=replace)
+    saved = _configuration_in(folder) if wishes.config else SavedConfiguration({}, {}, [])
+    if saved:
+        run(lambda: refuse_unfitting(address, saved, access))
+        show(*(f"  {line}" for line in described(saved)), err=as_json)
+    if chosen.highest >= int(saved.options.get("cluster-databases", 0)):
+        run(lambda: refuse_too_many_databases(seen, chosen.highest, access))
+    if dry_run:
+        preview = Preview(lists_all=bool(wishes.keys), as_json=as_json)
+        run(lambda: preview.look(seen, chosen, access, replace=replace))
+        line = str(preview)
+        line += f" {len(libraries)} function library(s) would be loaded too." if libraries else ""
+        line += " The backup's search definitions would be restored too." if definitions else ""
+        line += " Nothing was changed (--dry-run)."
+        finish("restore", "planned", as_json, line, keys=chosen.total, **preview.fields)
+        return
+    functions = f" and {len(libraries)} function library(s)" if libraries else ""
+    more = ", overwriting those that exist" * replace + ", and change these options and users" * wishes.config
+    confirmed(f"Restore {chosen.total} key(s){functions}{more}?", yes=yes)
+    if saved.options:
+        run(lambda: set_options(address, saved, access))
+    loaded = run(lambda: load_functions(seen, libraries, replace, access))
+    run(lambda: define(seen, definitions, access))
+    evicted = run(lambda: _evicted_keys(seen, access))
+    with if_unfinished(_UNFINISHED):
+        sent = run(lambda: send_keys(seen, chosen, access, replace=replace, quiet=as_json))
+    try:
+        count = run(lambda: count_keys(seen, chosen, access, quiet=as_json))
+    except Failure as failure:
+        verdict = run(functools.partial(_verdict, failure, seen, evicted, access))
+        if isinstance(verdict, Unverified):  # It calls for no second run.
+            run(lambda: set_users(address, saved, access))
+        raise verdict from None
+    run(lambda: set_users(address, saved, access))
     line = f"{sent.restored} key(s) restored" + (f", {sent.kept} kept as they were." if sent.kept else ".")
     if libraries:
         line += f" {loaded} of {len(libraries)} function library(s) loaded."
     line += f" {count.found} key(s) counted afterwards" + (
         f", and {count.expired} have expired." if count.expired else "."
     )
+    line += f" The cluster has the backup's {saved}." if saved else ""
     numbers = {"restored": sent.restored, "kept": sent.kept, "counted": count.found, "expired": count.expired}
     finish("restore", "partial" if backup.problems else "done", as_json, line, **numbers, functions=loaded)
 
@@ -215,6 +180,17 @@ def _restorable(folder: Path, *, partial: bool, as_json: bool) -> Verified:
     backup.report(as_json=as_json)
     show(*(f"Warning: {problem}." for problem in backup.problems), err=True)
     return backup
+
+
+def _configuration_in(folder: Path) -> SavedConfiguration:
+    """Raises Failure unless the backup has options or users."""
+    try:
+        saved = read_configuration(folder)
+    except Failure as failure:
+        raise Unchanged(failure.message, hint="the keys can be restored without --config") from None
+    if not saved:
+        raise Unchanged(f"{folder} has no options and users", hint="leave out --config")
+    return saved
 
 
 async def refuse_too_many_databases(seen: Survey, highest: int, access: Access) -> None:
@@ -262,36 +238,6 @@ async def define(seen: Survey, requests: Sequence[list[bytes]], access: Access) 
                 await client.ask(*request)
 
 
-async def restore_keys(
-    seen: Survey,
-    files: Sequence[Path],
-    total: int,
-    replace: bool,
-    access: Access,
-    *,
-    quiet: bool,
-    slots: SavedSlots | None = None,
-) -> Sender:
-    """Send every key of the files to its slot's owner. Raises Failure."""
-    heads = primaries_of(seen)
-    owners = {slot: node.line.id for node in heads for slot in slots_of(node)}
-    async with AsyncExitStack() as stack:
-        clients = {node.line.id: await stack.enter_async_context(connect(node.address, access)) for node in heads}
-        for client in clients.values():
-            await client.call("CLIENT", "CAPA", "unlimited")  # a key may be larger than proto-max-bulk-len
-        sender, done = Sender(clients, owners, replace), 0
-        with Progress(quiet=quiet) as progress:
-            for path in files:
-                for place in restores_of(path, slots=slots):
-                    await sender.add(*place)
-                    done += 1
-                    if done % PORTION == 0:
-                        progress.update("Keys sent", done, total)
-            await sender.flush()
-            progress.update("Keys sent", total, total)
-    return sender
-
-
 async def _evicted_keys(seen: Survey, access: Access) -> int:
     total = 0
     for node in primaries_of(seen):
@@ -300,13 +246,9 @@ async def _evicted_keys(seen: Survey, access: Access) -> int:
     return total
 
 
-class _ChangedSnapshots(Failure):
-    """The files no longer have the keys that were sent, so nothing shows that all of them were."""
-
-
 async def _verdict(failure: Failure, seen: Survey, evicted: int, access: Access) -> Failure:
     """The result of a restore whose keys were all accepted, but not all found. Only eviction shows that any is lost."""
-    if isinstance(failure, _ChangedSnapshots):
+    if isinstance(failure, ChangedSnapshots):
         return failure
     with suppress(Failure):
         if await _evicted_keys(seen, access) > evicted:
@@ -315,37 +257,3 @@ async def _verdict(failure: Failure, seen: Survey, evicted: int, access: Access)
         f"all keys were restored, but that could not be verified: {failure.message}. Clients may have deleted keys, or "
         "a failover may have lost some. A second restore would bring back what clients have deleted"
     )
-
-
-async def _count_keys(
-    seen: Survey, folder: Path, slots: SavedSlots, total: int, access: Access, *, quiet: bool
-) -> KeyCount:
-    """Look up every key of the snapshots on its owner. Raises Failure if one is missing and has not expired."""
-    count = KeyCount()
-    async with AsyncExitStack() as stack:
-        owners: dict[int, Client] = {}
-        for node in primaries_of(seen):
-            owners |= dict.fromkeys(slots_of(node), await stack.enter_async_context(connect(node.address, access)))
-        progress = stack.enter_context(Progress(quiet=quiet))
-        keys = (key for name, wanted in slots.items() for key in keys_of(folder / name, wanted, Contents()))
-        for done, (database, slot, key) in enumerate(keys):
-            await count.expect(owners[slot], database, key[0], _end_of(key))
-            if done % PORTION == 0:
-                progress.update("Keys counted", done, total)
-        await count.finish()
-        progress.update("Keys counted", total, total)
-        for client in set(owners.values()):
-            if parse_info(await client.text("INFO", "replication")).get("role") != "master":
-                raise Failure(f"{client.address} has failed over")
-    if count.found + count.expired != total:
-        raise _ChangedSnapshots(f"the snapshots in {folder} have changed during the restore")
-    return count
-
-
-def _end_of(key: Key) -> int | None:
-    """When a key expires. A hash or set also ends with its last element."""
-    _, value, expires_at, _, _ = key
-    if isinstance(value, TimedCollection) and len(fields := value.expiries()) == len(value):
-        last = max(fields.values())
-        return min(last, expires_at or last)
-    return expires_at

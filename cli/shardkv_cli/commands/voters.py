@@ -1,7 +1,5 @@
 """``shardkv-admin voters``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import click
@@ -14,6 +12,7 @@ from ..confirmation import confirmed
 from ..exits import run
 from ..planning.voters import best_voters
 from ..render import errors_as_json, finish
+from ..survey.asking import survey
 from ..survey.reports import NodeReport
 
 
@@ -41,14 +40,14 @@ def voters(
     """Show or set the voters of the cluster of HOST:PORT, whose majority decides on failovers.
 
     Until a cluster is given voters, its primaries with slots vote. A NODE is HOST:PORT or an id; a voter without slots
-    or a primary is a witness. Nodes of versions before 0.5.0 cannot join a cluster that has voters.
+    or a primary is a witness.
     """
     if nodes and auto:
         raise click.UsageError("give either nodes or --auto")
     if force and not (nodes or auto):
         raise click.UsageError("--force needs nodes or --auto")
     with errors_as_json(as_json, command="voters", result="failed"):
-        seen = run(lambda: look(address, access, sound=False))
+        seen = run(lambda: look(address, access, sound=False) if nodes or auto else survey(address, access))
         present = [node for node in seen.nodes if node.votes]
         wanted = best_voters(seen) if auto else [find(seen, word) for word in nodes] or present
         wanted = [node for node in seen.nodes if node in wanted]

@@ -1,22 +1,24 @@
 """Reads the files of an AOF for the tools, and truncates them."""
 
-from __future__ import annotations
-
 import shutil
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
+from shardkv_node.disk.durable_files import sync_folder
+from shardkv_node.disk.found_journal import FoundJournal, settle_journal
 from shardkv_node.platforms import sync
 
 from shardkv.cluster.migration import slot_state
 from shardkv.engine.modules.tables import tables_with
+from shardkv.persist.aof import journal, whole
 from shardkv.persist.aof import manifest as manifests
 from shardkv.persist.aof.checking import Damage, FileCheck
 from shardkv.persist.aof.manifest import ManifestFault
 
 from ..exits import Failure
+from ..render import show
 
 CHUNK: Final = 1 << 18
 _UNKNOWN_NAMED: Final = 10
@@ -41,6 +43,7 @@ class Report:
     #: each packed ``SlotState`` among the commands, after an offset between the preceding timestamp and itself
     slot_states: Sequence[tuple[int, bytes]] = ()
     unknown: Sequence[str] = ()  #: the names of the first few commands that are not built in
+    journal: Path | None = None  #: the journal that has completed the file for this report, if that was necessary
 
     def document(self) -> dict[str, Any]:
         """The report as a JSON document."""
@@ -51,6 +54,7 @@ class Report:
             "keys": self.keys,
             "commands": self.commands,
             **({"unknown_commands": list(self.unknown)} if self.unknown else {}),
+            **({"completed_from": str(self.journal)} if self.journal else {}),
             "error": None
             if self.damage is None
             else {"offset": self.damage.offset, "reason": self.damage.reason, "torn": self.damage.torn},
@@ -60,6 +64,8 @@ class Report:
         """The report as a line of text."""
         holds = f"{self.keys} keys in a snapshot, " if self.snapshot else ""
         text = f"{self.path}: {self.size} bytes, {holds}{self.commands} commands"
+        if self.journal is not None:
+            text += f", of which the last are only in {self.journal.name}"
         if self.damage is None:
             return f"{text}: {'well-formed' if self.unknown else 'sound'}"
         return (
@@ -104,9 +110,10 @@ def examine(path: Path, *, last: bool, any_command: bool = False) -> Report:
 
     check = FileCheck(inspect)
     try:
-        with path.open("rb") as file:
-            while chunk := file.read(CHUNK):
-                check.feed(chunk)
+        journals = filter(None, map(FoundJournal.read, _journals_of(path)))
+        needed = next((found for found in journals if found.is_needed and found.file == path), None)
+        for chunk in _chunks(path, None if needed is None else needed.tail):
+            check.feed(chunk)
         modified = int(path.stat().st_mtime)
     except OSError as error:
         raise Failure(f"{path}: {error.strerror or error}") from error
@@ -126,7 +133,41 @@ def examine(path: Path, *, last: bool, any_command: bool = False) -> Report:
         modified,
         slot_states,
         unknown,
+        None if needed is None else needed.path,
     )
+
+
+def _journals_of(path: Path) -> list[Path]:
+    """The names of an AOF's files begin like that of its journal."""
+    return [each for each in path.parent.glob(f"*{journal.SUFFIX}") if path.name.startswith(f"{each.stem}.")]
+
+
+def _chunks(path: Path, tail: journal.Tail | None) -> Iterator[bytes]:
+    """A file's bytes, with those of a journal in their place. Raises OSError."""
+    with path.open("rb") as file:
+        if tail is not None:
+            while chunk := file.read(min(CHUNK, tail.position - file.tell())):
+                yield chunk
+            yield tail.data
+            file.seek(tail.end)
+        while chunk := file.read(CHUNK):
+            yield chunk
+
+
+def complete(path: Path) -> None:
+    """Move what the journal of this file's AOF has into the AOF. No node may be writing it. Raises Failure."""
+    try:
+        for each in _journals_of(path):
+            settle_journal(each, lambda _, text: show(text, err=True))
+    except OSError as error:
+        raise Failure(f"{error.strerror or error}") from error
+
+
+def forget_whole(path: Path) -> None:
+    """The AOF of this file is about to lose writes that were acknowledged. Raises OSError."""
+    for note in path.parent.glob(f"*{whole.SUFFIX}"):
+        if path.name.startswith(f"{note.stem}."):
+            note.unlink()
 
 
 def backup_of(path: Path) -> Path:
@@ -139,6 +180,7 @@ def backup_of(path: Path) -> Path:
 
 def cut(report: Report, length: int | None = None) -> Path:
     """Back up a file and truncate it, by default to its valid part. Returns the backup's path. Raises Failure."""
+    complete(report.path)
     copy = backup_of(report.path)
     try:
         if report.path.stat().st_size != report.size:
@@ -146,6 +188,8 @@ def cut(report: Report, length: int | None = None) -> Path:
         shutil.copy2(report.path, copy)
         with copy.open("rb") as file:
             sync(file.fileno())
+        forget_whole(report.path)
+        sync_folder(copy.parent)
         with report.path.open("r+b") as file:
             file.truncate(report.sound if length is None else length)
             sync(file.fileno())

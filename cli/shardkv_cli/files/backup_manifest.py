@@ -2,16 +2,16 @@
 
 It lists the cluster's nodes as ``redis-cli --cluster backup`` does. Since 0.4.0 a node also has ``saved_slots``, and
 since 0.9.0 a saved primary has ``snapshot``, with the fields of ``Summary``. Since 0.10.0 it also has ``shard``.
+If the backup has the file ``CONFIGURATION``, the first node has that file's SHA-256 as ``shared_config``.
 
 A new backup replaces an earlier one at the moment when its manifest gets the name ``nodes.json.new``. Until that file
-has become ``nodes.json``, some snapshots of the new backup may still have the suffix ``.part``.
+has become ``nodes.json``, some files of the new backup may still have the suffix ``.part``.
 """
-
-from __future__ import annotations
 
 import json
 import os
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
@@ -22,6 +22,8 @@ from ..slots import SLOTS, show_ranges, to_ranges
 LAYOUT: Final = "nodes.json"
 NEW_LAYOUT: Final = f"{LAYOUT}.new"
 PART: Final = ".part"
+CONFIGURATION: Final = "shared-config.json"
+CONFIGURATION_FIELD: Final = "shared_config"
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,14 +64,14 @@ def read_manifest(folder: Path) -> list[Entry] | None:
     """An entry for each primary, or None if the folder has no manifest. Raises Failure."""
     path = manifest_in(folder)
     try:
-        entries = [_entry(node) for node in json.loads(path.read_bytes()) if not node.get("replicate")]
+        entries = [entry_of(node) for node in json.loads(path.read_bytes()) if not node.get("replicate")]
         if not entries or any("/" in entry.name for entry in entries):
             raise ValueError
     except FileNotFoundError:
         return None
     except OSError as error:
         raise Failure(f"{path}: {error.strerror}") from error
-    except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
+    except ValueError, TypeError, KeyError, AttributeError, RecursionError:
         raise Failure(f"{path} is damaged") from None
     if any(entry.summary for entry in entries):
         entries = [entry for entry in entries if entry.is_required]
@@ -78,18 +80,27 @@ def read_manifest(folder: Path) -> list[Entry] | None:
     return entries
 
 
+def configuration_checksum(folder: Path) -> str | None:
+    """The SHA-256 of a backup's ``CONFIGURATION``, or None if it has none or no valid manifest."""
+    with suppress(OSError, ValueError, TypeError, RecursionError):
+        nodes = json.loads(manifest_in(folder).read_bytes())
+        return next((str(node[CONFIGURATION_FIELD]) for node in nodes if CONFIGURATION_FIELD in node), None)
+    return None
+
+
 def former_files(folder: Path) -> list[str]:
-    """The snapshots that a folder's ``nodes.json`` lists. Raises Failure if that file is not a backup's."""
+    """The files that a folder's ``nodes.json`` lists. Raises Failure if that file is not a backup's."""
     try:
         nodes: list[dict[str, object]] = json.loads((folder / LAYOUT).read_bytes())
         if not isinstance(nodes, list):
             raise TypeError
         names = [name_of(node["host"], node["port"], node["name"]) for node in nodes]
+        names += [CONFIGURATION] * any(CONFIGURATION_FIELD in node for node in nodes)
     except FileNotFoundError:
         return []
     except OSError as error:
         raise Failure(f"{folder / LAYOUT}: {error.strerror}") from error
-    except (ValueError, TypeError, KeyError):
+    except ValueError, TypeError, KeyError:
         raise Failure(f"{folder / LAYOUT} does not belong to a backup; choose another folder") from None
     return [name for name in names if "/" not in name and (folder / name).exists()]
 
@@ -106,7 +117,8 @@ def lacking_slots(entries: Iterable[Entry]) -> str:
     return f"the backup has no keys of {len(lacking)} slots that had no owner: {show_ranges(to_ranges(lacking)):.100}"
 
 
-def _entry(node: dict[str, Any]) -> Entry:
+def entry_of(node: Mapping[str, Any]) -> Entry:
+    """The entry for a primary in a manifest."""
     return Entry(
         name_of(node["host"], node["port"], node["name"]),
         _slots(node["slots"]),

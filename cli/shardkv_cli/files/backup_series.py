@@ -1,11 +1,7 @@
 """The dated backups that ``backup --keep`` has in one folder, and which of them may be deleted."""
 
-from __future__ import annotations
-
 import re
-import shutil
 from contextlib import suppress
-from dataclasses import dataclass
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Final
@@ -13,24 +9,14 @@ from typing import Final
 from shardkv_node.disk.durable_files import sync_folder
 
 from ..exits import Failure
-from .backup_folder import LOCK, locked
-from .backup_manifest import PART, covered_slots, read_manifest
-from .check_backup import verify
-from .snapshot_contents import size_and_checksum
+from .backup_folder import LOCK, delete_backup, locked
+from .backup_losses import Backup, backup_in, loss_between, note_loss, superseded
+from .backup_manifest import PART
 
-#: A backup whose name ends with this is never deleted.
+#: A backup whose name ends with this does not count among those of ``--keep``.
 KEPT: Final = "-kept"
 _DATE: Final = "%Y-%m-%d-%H%M%S"
 _DATED: Final = re.compile(r"\d{4}-\d\d-\d\d-\d{6}")
-
-
-@dataclass(frozen=True, slots=True)
-class _Whole:
-    """A backup that has all its snapshots intact."""
-
-    folder: Path
-    keys: int
-    slots: frozenset[int]
 
 
 def next_folder(home: Path) -> Path:
@@ -52,8 +38,9 @@ def _dated(home: Path, suffix: str = "") -> list[Path]:
 
 def remove_leftovers(home: Path) -> None:
     """Delete what interrupted runs have left: folders with only temporary files, and those they were deleting."""
-    for folder in _dated(home, PART):
-        shutil.rmtree(folder, ignore_errors=True)
+    for folder in (*_dated(home, PART), *_dated(home, KEPT + PART)):
+        with suppress(OSError):
+            delete_backup(folder)
     for folder in _dated(home):
         with suppress(OSError, Failure):
             if all(path.name == LOCK or path.name.endswith(PART) for path in folder.iterdir()):
@@ -63,57 +50,59 @@ def remove_leftovers(home: Path) -> None:
                 folder.rmdir()
 
 
-def _whole(folder: Path) -> _Whole:
-    """Raises Failure unless a folder has a whole backup."""
-    entries = read_manifest(folder)
-    if entries is None:
-        raise Failure("it has no manifest")
-    summaries = {entry.name: entry.summary for entry in entries if entry.summary}
-    for name, summary in summaries.items():
-        if size_and_checksum(folder / name) != (summary.size, summary.sha256):
-            raise Failure(f"{name} is damaged")
-    if summaries:
-        return _Whole(folder, sum(summary.keys for summary in summaries.values()), covered_slots(entries))
-    if (found := verify(folder)).problems:  # Without checksums, only decoding tells.
-        raise Failure(found.problems[0])
-    return _Whole(folder, found.keys, covered_slots(entries))
-
-
-def _loss(earlier: _Whole, later: _Whole) -> str:
-    """Why the later backup is no substitute for the earlier one, or an empty string."""
-    if earlier.keys and 2 * later.keys <= earlier.keys:
-        return f"the keys fell from {earlier.keys} to {later.keys}"
-    return "slots lost their owner" if earlier.slots - later.slots else ""
-
-
-def thin_out(new: Path, count: int) -> tuple[list[Path], list[str]]:
-    """Delete the whole backups beside a new one until so many are left, apart from those that are ``KEPT``. Returns
-    the deleted folders, and warnings. Raises OSError and Failure."""
-    home, warnings, backups = new.parent, [], []
-    for folder in [each for each in _dated(home) if each != new]:
+def _earlier_ones(new: Backup, warnings: list[str]) -> list[Backup]:
+    """The whole backups of the same cluster beside a new one, the oldest first. Raises OSError."""
+    backups, others = [], []
+    for folder in [each for each in _dated(new.folder.parent) if each != new.folder]:
         try:
-            backups.append(_whole(folder))
+            if (backup := backup_in(folder)).is_of_same_cluster(new):
+                backup.require_intact()
+                backups.append(backup)
+            else:
+                others.append(folder)
         except Failure as failure:
             warnings.append(f"{folder} is not a whole backup, so it is neither counted nor deleted: {failure.message}")
-    backups.append(_whole(new))
-    kept = [folder.name for folder in _dated(home, KEPT)]
-    for later in list(backups):
+    if others:
+        warnings.append(
+            f"{len(others)} backup(s) are of another cluster, so they are neither counted nor deleted. The latest is "
+            f"{others[-1]}"
+        )
+    return backups
+
+
+def _kept_names(new: Backup) -> list[str]:
+    """The names of the kept backups of the same cluster. Raises OSError."""
+    names = []
+    for folder in kept_in(new.folder.parent):
+        with suppress(Failure):
+            names += [folder.name] * backup_in(folder).is_of_same_cluster(new)
+    return names
+
+
+def thin_out(folder: Path, count: int) -> tuple[list[Path], list[str]]:
+    """Delete the whole backups of a cluster beside its new one until so many are left, apart from those that are
+    ``KEPT``. Returns the deleted folders, and warnings. Raises OSError and Failure."""
+    warnings: list[str] = []
+    (new := backup_in(folder)).require_intact()
+    backups, kept, losses = [*_earlier_ones(new, warnings), new], _kept_names(new), {}
+    for at, later in enumerate(backups):
         since = max((name for name in kept if name < later.folder.name), default="")  # Each loss keeps one backup.
-        before = [each for each in backups[: backups.index(later)] if each.folder.name > since]
-        if last := next((each for each in reversed(before) if _loss(each, later)), None):
-            folder = last.folder.rename(f"{last.folder}{KEPT}")
-            warnings.append(
-                f"{folder} is the last backup from before {_loss(last, later)}, and stays until you delete it"
-            )
-            kept.append(folder.name)
-            backups.remove(last)
-    sync_folder(home)
-    deleted = [each.folder for each in backups[:-count]]
-    for folder in deleted:
-        shutil.rmtree(folder.rename(f"{folder}{PART}"))
+        for earlier in reversed(backups[:at]):
+            if earlier.folder.name + KEPT > since and (loss := loss_between(earlier, later)):
+                losses[earlier.folder] = loss
+                kept.append(earlier.folder.name + KEPT)
+                break
+    for earlier_folder, loss in losses.items():
+        note_loss(renamed := earlier_folder.rename(f"{earlier_folder}{KEPT}"), loss)
+        warnings.append(f"{renamed} is kept, because it is the last backup from before {loss.text}")
+    sync_folder(folder.parent)
+    deleted = [each.folder for each in backups if each.folder not in losses][:-count]
+    deleted += superseded(kept_in(folder.parent), new)
+    for each in deleted:
+        delete_backup(each)
     return deleted, warnings
 
 
 def kept_in(home: Path) -> list[Path]:
-    """The backups that are never deleted."""
+    """The backups that are kept because of a loss."""
     return _dated(home, KEPT)

@@ -1,7 +1,5 @@
 """``shardkv-admin check-aof``: validates an AOF, locates damage and optionally repairs it."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -13,14 +11,14 @@ from ..confirmation import confirmed
 from ..exits import OK, PROBLEM, UNVERIFIED, Failure
 from ..render import emit, show
 from .aof_files import Report as Report
-from .aof_files import cut, examine, files_of
+from .aof_files import complete, cut, examine, files_of
 from .point_in_time import cuts_without_moves, refuse_running, shown_time, unix_seconds
 
 
 def truncate(file: Path, seconds: int, *, as_json: bool) -> None:
     """Remove the commands after this second. Raises Failure."""
     refuse_running(file)
-    done = [one.apply() for one in cuts_without_moves(file, seconds)]
+    done = [backup for one in cuts_without_moves(file, seconds) for backup in one.apply()]
     if as_json:
         emit({"command": "check-aof", "at": seconds, "cut": done})
         return
@@ -49,7 +47,9 @@ def repair(reports: Sequence[Report], *, yes: bool, quiet: bool) -> None:
 
 @click.command("check-aof")
 @click.argument("file", type=click.Path(path_type=Path), metavar="FILE")
-@click.option("--fix", is_flag=True, help="Truncate the last file to its valid part, and keep a backup.")
+@click.option(
+    "--fix", is_flag=True, help="Apply the journal, truncate the last file to its valid part, and keep a backup."
+)
 @click.option(
     "--truncate-to-timestamp",
     "until",
@@ -80,6 +80,12 @@ def check_aof(file: Path, fix: bool, yes: bool, as_json: bool, until: int | None
             click.echo(report.line(), err=report.damage is not None)
     if damaged and fix:
         repair(reports, yes=yes, quiet=as_json)
+    for report in reports:
+        if report.journal is not None and fix:
+            refuse_running(report.path)
+            complete(report.path)
+        elif report.journal is not None:
+            show("A node completes the AOF from its journal when it starts. Before Redis does, run --fix.", err=True)
     unknown = ", ".join(dict.fromkeys(repr(name) for report in reports for name in report.unknown))
     if unknown:
         show(

@@ -1,7 +1,5 @@
 """``shardkv-admin check-backup``: compares a backup's folder with its manifest, as ``restore`` does first."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -16,7 +14,18 @@ from ..access import json_option
 from ..exits import Failure
 from ..render import errors_as_json, finish, show
 from ..slots import SLOTS, show_ranges, to_ranges
-from .backup_manifest import LAYOUT, NEW_LAYOUT, PART, Entry, former_files, lacking_slots, manifest_in, read_manifest
+from .backup_configuration import Unreadable, read_configuration
+from .backup_manifest import (
+    CONFIGURATION,
+    LAYOUT,
+    NEW_LAYOUT,
+    PART,
+    Entry,
+    former_files,
+    lacking_slots,
+    manifest_in,
+    read_manifest,
+)
 from .snapshot_contents import Contents, read_contents, size_and_checksum, slot_state_of
 
 _NAME_IN_A_BACKUP: Final = re.compile(r"redis-node-.*-[0-9a-f]{40}\.rdb")
@@ -125,7 +134,7 @@ def _read(path: Path, entry: Entry) -> Contents:
 @click.argument("folder", type=click.Path(path_type=Path, file_okay=False, exists=True))
 @json_option
 def check_backup(folder: Path, as_json: bool) -> None:
-    """Check that FOLDER has exactly the snapshots that its nodes.json lists, and that all of them are intact.
+    """Check that FOLDER has exactly the files that its nodes.json lists, and that all of them are intact.
 
     Compares each file's size, checksum and number of keys, and decodes every value. It needs no cluster.
     """
@@ -133,7 +142,16 @@ def check_backup(folder: Path, as_json: bool) -> None:
         if not manifest_in(folder).exists():
             raise Failure(f"{folder / LAYOUT} is missing; check-rdb checks a plain snapshot")
         found = verify(folder)
+        configuration = None
+        try:
+            configuration = read_configuration(folder)
+        except Unreadable as failure:
+            found.warnings.append(f"{failure.message}, so it was not checked")
+        except Failure as failure:
+            found.problems.append(failure.message)
         found.report(as_json=as_json)
+        if configuration:
+            show(f"  {CONFIGURATION}: {configuration}", err=as_json)
         if found.problems:
             raise Failure(f"the backup is not intact: {'; '.join(found.problems)}")
     names = [entry.name for entry in found.intact]

@@ -1,29 +1,33 @@
 """Brings AOFs back to an earlier second, for ``check-aof --truncate-to-timestamp`` and ``restore --at``."""
 
-from __future__ import annotations
-
 import fcntl
-from collections.abc import Sequence
+import time
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
+from glob import escape
+from math import inf
 from pathlib import Path
 from typing import Any
 
 import click
+from shardkv_node.disk.history_folders import SUFFIX as HISTORY
 from shardkv_node.disk.replaced_data import FOLDER as REPLACED_DATA
 
 from shardkv.cluster.migration.slot_state import SlotState
 from shardkv.cluster.topology import nodesconf
 from shardkv.cluster.topology.nodes import ranges_of
+from shardkv.persist.aof.history import Period, earliest
 from shardkv.values.corruption import Malformed
 
 from ..confirmation import confirmed
 from ..exits import Failure, Unchanged
-from ..platforms import is_open
+from ..other_processes import is_open
 from ..render import finish, print_lines, show
 from ..slots import show_ranges
 from .aof_files import Report, cut, examine, files_of
+from .earlier_aof import Replacement, history_of, require_intact
 from .snapshot_contents import slot_state_of
 
 
@@ -41,9 +45,9 @@ class Cut:
     def line(self) -> str:
         return f"{self.report.path}: from {self.report.size} to {self.length} bytes"
 
-    def apply(self) -> dict[str, Any]:
-        """Truncate the file, and keep a backup. Returns a JSON document. Raises Failure."""
-        return {"file": str(self.report.path), "size": self.length, "backup": str(cut(self.report, self.length))}
+    def apply(self) -> list[dict[str, Any]]:
+        """Truncate the file, and keep a backup. Returns a JSON document for that. Raises Failure."""
+        return [{"file": str(self.report.path), "size": self.length, "backup": str(cut(self.report, self.length))}]
 
 
 def unix_seconds(text: str) -> int:
@@ -51,13 +55,19 @@ def unix_seconds(text: str) -> int:
     try:
         seconds = int(text) if text.isdecimal() else int(datetime.fromisoformat(text).timestamp())
         shown_time(seconds)
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         raise click.BadParameter(f"{text!r} is neither Unix seconds nor a time such as '2030-01-31 14:05:00'") from None
     return seconds
 
 
 def shown_time(seconds: int) -> str:
     return f"{datetime.fromtimestamp(seconds).astimezone().isoformat(' ')} ({seconds})"
+
+
+def refuse_future(seconds: int) -> None:
+    """Raise Failure if this second has not begun."""
+    if seconds > time.time():
+        raise Unchanged(f"{shown_time(seconds)} is in the future")
 
 
 def cuts_of(file: Path, seconds: int) -> list[Cut]:
@@ -70,7 +80,7 @@ def cuts_without_moves(file: Path, seconds: int) -> list[Cut]:
     """The same, but it also raises Failure if slots have moved since that second."""
     reports = _reports_of(file)
     cuts = _cuts_in(file, reports, seconds)
-    if moved := _moved_slots(reports, cuts):
+    if moved := _moved_slots(_last_state(reports, cuts), _last_state(reports)):
         raise Unchanged(f"{_loss_of(moved, seconds)}: choose a later time, or accept that with restore --at --partial")
     return cuts
 
@@ -116,20 +126,77 @@ def _cuts_in(file: Path, reports: Sequence[Report], seconds: int) -> list[Cut]:
     return cuts
 
 
-def _moved_slots(reports: Sequence[Report], cuts: Sequence[Cut]) -> int | None:
-    """The bitmap of the slots that a shard has gained or lost in the part of its AOF that is cut off. None if the AOF
-    records no slots. Raises Failure."""
-    lengths = {one.report.path: one.length for one in cuts}
-    then = now = slot_state_of(reports[0].path) if reports[0].snapshot else None
-    for report in reports:
-        for offset, packed in report.slot_states:
-            try:
-                now = SlotState.unpack(packed)
-            except Malformed as malformed:
-                raise Failure(f"{report.path}: {malformed}") from None
-            if offset < lengths.get(report.path, report.size):
-                then = now
+def _lengths(reports: Sequence[Report], cuts: Sequence[Cut]) -> dict[Path, int]:
+    """What is left of each file."""
+    return {report.path: report.size for report in reports} | {one.report.path: one.length for one in cuts}
+
+
+def _last_state(reports: Sequence[Report], cuts: Sequence[Cut] = ()) -> SlotState | None:
+    """The slots that an AOF records last, before the cuts. Raises Failure."""
+    lengths = _lengths(reports, cuts)
+    states = [packed for each in reports for offset, packed in each.slot_states if offset < lengths[each.path]]
+    if not states:
+        return slot_state_of(reports[0].path) if reports[0].snapshot else None
+    try:
+        return SlotState.unpack(states[-1])
+    except Malformed as malformed:
+        raise Failure(f"{reports[0].path.parent}: {malformed}") from None
+
+
+def _moved_slots(then: SlotState | None, now: SlotState | None) -> int | None:
+    """The bitmap of the slots that a shard has gained or lost. None if its AOF records no slots."""
     return None if now is None else now.slots ^ (then.slots if then else 0)
+
+
+def _way_back(manifest: Path, seconds: int) -> tuple[Sequence[Cut | Replacement], int | None]:
+    """What brings a node's AOF back to a second, and the slots that have moved since. After an earlier run, several
+    AOFs cover that second, and the one that has come furthest by then is taken. Raises Failure."""
+    present, history = _reports_of(manifest), history_of(manifest)
+    covering = {path: _reports_of(path) for path, period in history.items() if period.covers(seconds)}
+    try:
+        _cuts_in(manifest, present, seconds)
+    except BeforeTheLog as refusal:
+        if not covering:
+            raise _no_way_back(manifest, refusal, seconds, history.values()) from None
+    else:
+        covering = {manifest: present} | covering
+    chosen, reports = max(covering.items(), key=lambda item: _last_second(item[1], seconds))
+    _refuse_removed_time(manifest, _last_second(reports, seconds), seconds)
+    if chosen != manifest:
+        require_intact(files_of(chosen), history[chosen])
+    cuts = _cuts_in(chosen, reports, seconds)
+    moved = _moved_slots(_last_state(reports, cuts), _last_state(present))
+    return cuts if chosen == manifest else [Replacement(manifest, _lengths(reports, cuts))], moved
+
+
+def _last_second(reports: Iterable[Report], until: float) -> int:
+    """The last second up to a time in which these files were begun or written, or 0."""
+    seconds = (each for report in reports for each in (report.created or 0, *dict(report.timestamps)))
+    return max((second for second in seconds if second <= until), default=0)
+
+
+def _refuse_removed_time(manifest: Path, last: int, seconds: int) -> None:
+    """Raise Failure if an earlier run has removed writes before and after a second, and left none after ``last``."""
+    paths = sorted(manifest.parent.glob(f"{escape(manifest.stem)}.[0-9]*.backup*"))
+    backups = [examine(path, last=True, any_command=True) for path in paths]
+    if last < _last_second(backups, seconds) <= seconds < _last_second(backups, inf):
+        name = max(backups, key=lambda backup: _last_second([backup], seconds)).path.name
+        raise Unchanged(
+            f"{manifest} was taken back before, and lacks writes up to {shown_time(seconds)}. First copy {name} and "
+            "the other backups of that run back, or move them away to go on without those writes"
+        )
+
+
+def _no_way_back(manifest: Path, refusal: BeforeTheLog, seconds: int, history: Iterable[Period]) -> Failure:
+    reason = refusal.message
+    if (begins := earliest(period for period in history if period.begins > seconds)) is not None:
+        reason = f"the history of {manifest} has nothing from that time until {shown_time(begins)}"
+    if not _is_of_replica(manifest):
+        return BeforeTheLog(reason)
+    return Unchanged(
+        f"{reason}. It is a replica's: move {manifest.parent} and the replica's snapshot out of the folder, and it "
+        "will copy its primary"
+    )
 
 
 def refuse_running(file: Path) -> None:
@@ -152,43 +219,35 @@ def refuse_running(file: Path) -> None:
 def _is_of_replica(manifest: Path) -> bool:
     try:
         view = nodesconf.load((manifest.parent.parent / "nodes.conf").read_text(errors="replace"))
-    except (OSError, nodesconf.NodesConfFault):
+    except OSError, nodesconf.NodesConfFault:
         return False
     return view is not None and view.me.is_replica
 
 
 def _is_in_use(manifest: Path) -> bool:
     """Whether a node would load this AOF."""
-    return not manifest.name.startswith("temp-") and manifest.parent.parent.name != REPLACED_DATA
+    home = manifest.parent.parent.name
+    return not manifest.name.startswith("temp-") and home not in (REPLACED_DATA, manifest.stem + HISTORY)
 
 
 def restore_folders(
     folders: Sequence[Path], seconds: int, *, yes: bool, dry_run: bool, as_json: bool, partial: bool = False
 ) -> None:
-    """Truncate every AOF below these folders, after all have been checked. ``partial``: also if slots have moved since.
-    Raises Failure."""
+    """Bring every AOF below these folders back to a second, after all have been checked. ``partial``: also if slots
+    have moved since. Raises Failure."""
+    refuse_future(seconds)
     manifests: dict[Path, None] = {}
     for folder in folders:
         found = sorted(filter(_is_in_use, folder.resolve().rglob("*.manifest")))
         if not found:
             raise Failure(f"there is no AOF (*.manifest) below {folder}")
         manifests |= dict.fromkeys(found)
-    cuts: list[Cut] = []
+    cuts: list[Cut | Replacement] = []
     moved = 0
     for manifest in manifests:
         refuse_running(manifest)
-        reports = _reports_of(manifest)
-        try:
-            its_cuts = _cuts_in(manifest, reports, seconds)
-        except BeforeTheLog as refusal:
-            if not _is_of_replica(manifest):
-                raise
-            raise Unchanged(
-                f"{refusal.message}. It is a replica's: move {manifest.parent} and the replica's snapshot out of the "
-                "folder, and it will copy its primary"
-            ) from None
+        its_cuts, slots = _way_back(manifest, seconds)
         cuts += its_cuts
-        slots = _moved_slots(reports, its_cuts)
         moved |= slots or 0
         if slots is None and its_cuts and (manifest.parent.parent / "nodes.conf").exists():
             show(f"Warning: {manifest} records no slots. If any have moved since, their keys can be lost.", err=True)
@@ -205,7 +264,7 @@ def restore_folders(
         confirmed(f"Remove the writes after {shown_time(seconds)} from {len(cuts)} file(s)?", yes=yes)
     for manifest in manifests:  # The question may have been open for a long time.
         refuse_running(manifest)
-    done = [one.apply() for one in cuts]
+    done = [backup for one in cuts for backup in one.apply()]
     line = f"{len(manifests)} AOF(s) end at {shown_time(seconds)}. Start the nodes with appendonly yes."
     print_lines(as_json, *(f"  {one['file']} is kept whole as {Path(one['backup']).name}" for one in done))
     finish(

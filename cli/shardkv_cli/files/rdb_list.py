@@ -1,13 +1,11 @@
 """``shardkv-admin rdb``: the keys of a snapshot, with types and sizes, without a server."""
 
-from __future__ import annotations
-
 import base64
 import heapq
 import json
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 import click
 
@@ -15,6 +13,7 @@ from shardkv.config import Config
 from shardkv.persist.rdb.events import Select
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.payload import dump
+from shardkv.utf8 import to_bytes
 from shardkv.values.globs import glob
 from shardkv.values.stored import encoding, type_name
 from shardkv.values.strings import string_bytes
@@ -22,7 +21,7 @@ from shardkv.values.strings import string_bytes
 from ..exits import Failure
 from .rdb_walk import Walk, readable
 
-Row: TypeAlias = dict[str, Any]
+type Row = dict[str, Any]
 #: The size of a DUMP payload's footer, which is not part of the value.
 _FOOTER = 10
 
@@ -84,7 +83,7 @@ HEADING = f"{'db':>3} {'type':<7} {'encoding':<11} {'elements':>9} {'bytes':>11}
 def rdb(file: Path, db: int | None, match: str | None, largest: int | None, as_json: bool) -> None:
     """List the keys of an RDB file: database, type, encoding, elements (of a string: bytes), bytes that the value takes
     uncompressed, expiry, name."""
-    matches = None if match is None else glob(match.encode("utf-8", "surrogateescape"))
+    matches = None if match is None else glob(to_bytes(match))
 
     def wanted(database: int, key: bytes) -> bool:
         return (db is None or database == db) and (matches is None or matches(key))

@@ -1,7 +1,5 @@
 """Plans the arrival or departure of a host, and takes its steps, each when the cluster is stable."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -14,7 +12,7 @@ from ..access import Access
 from ..address import Address
 from ..advice.remedies import for_lost_node
 from ..client import Closed, NoAnswer, Refused, Unreachable, all_or_first_failure, connect, each, is_loading
-from ..cluster.change_options import find, names_of
+from ..cluster.change_options import find, look, names_of
 from ..cluster.forecast import Forecast
 from ..cluster.migration.atomic import ENDED, jobs_of
 from ..cluster.preflight import require_compatible
@@ -47,8 +45,8 @@ from .rules import data_nodes, goal_for, rules_for, usual_replicas
 _QUIET_SECONDS: Final = 10.0
 #: How long the nodes may take to see that a node has joined, and an emptied primary to delete its keys.
 _GOSSIP_SECONDS: Final = 10.0
-#: How long nodes that leave stay members after the last other step. Versions before 0.9.0 redirect clients only for so
-#: long, and a change of hosts that this one has displaced can end its step meanwhile.
+#: How long nodes that leave stay members after the last other step. A change of hosts that this one has displaced
+#: can end its step meanwhile.
 _REDIRECT_SECONDS: Final = 2.0
 #: How often in a row a step may fail. Nodes also change roles by themselves, and refuse commands while they load.
 _ATTEMPTS: Final = 3
@@ -133,7 +131,7 @@ class HostChange:
 
     async def _first_look(self) -> tuple[Survey, Note | None]:
         """The cluster, and the note of an interrupted run in it."""
-        note, seen = read_note(self._command), await survey(self._contact, self._access)
+        note, seen = read_note(self._command), await look(self._contact, self._access, sound=False)
         if note is not None and len(seen.nodes) == 1:  # the named node may have left already
             with suppress(Failure):
                 other = await survey(note.contact, self._access)

@@ -1,10 +1,8 @@
 """What an interrupted ``add-host`` or ``remove-host`` leaves on this machine for its next run.
 
 The cluster itself shows which steps remain, but the node that the command names may have left it. The number of
-replicas counts only for a cluster that has stored none, such as one of a version before 0.9.0 (``intentions.py``).
+replicas counts only for a cluster that has stored none (``intentions.py``).
 """
-
-from __future__ import annotations
 
 import json
 import os
@@ -13,8 +11,11 @@ from dataclasses import dataclass
 from hashlib import sha256
 from pathlib import Path
 
+from shardkv_node.disk.durable_files import write_atomically
+
 from ..address import Address, parse_address
 from ..render import show
+from ..state_folder import state_folder
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,8 +29,7 @@ class Note:
 
 def _path(command: str) -> Path:
     """Raises RuntimeError for a user without a home directory."""
-    name = f"hosts-{sha256(os.fsencode(command)).hexdigest()[:16]}.json"
-    return Path(os.environ.get("XDG_STATE_HOME") or "~/.local/state", "shardkv", name).expanduser()
+    return state_folder() / f"hosts-{sha256(os.fsencode(command)).hexdigest()[:16]}.json"
 
 
 def read_note(command: str) -> Note | None:
@@ -37,7 +37,7 @@ def read_note(command: str) -> Note | None:
     try:
         fields = json.loads(_path(command).read_bytes())
         return Note(max(0, int(fields["replicas"])), parse_address(str(fields["contact"])), str(fields["id"]))
-    except (OSError, RuntimeError, ValueError, KeyError, TypeError):
+    except OSError, RuntimeError, ValueError, KeyError, TypeError:
         return None
 
 
@@ -47,8 +47,7 @@ def write_note(command: str, note: Note) -> None:
     try:
         path = _path(command)
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.with_suffix(".new").write_text(json.dumps(fields))
-        path.with_suffix(".new").replace(path)
+        write_atomically(path, json.dumps(fields).encode())
     except (OSError, RuntimeError) as error:
         advice = f"run it again at {note.contact} with --replicas {note.replicas}"
         show(f"Warning: {error}. If this is interrupted, {advice}.", err=True)

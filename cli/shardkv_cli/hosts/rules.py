@@ -14,8 +14,6 @@ in the layout that ``create-cluster`` gives the nodes that stay. The first rule 
 Each step depends only on the cluster's state and the goal, so an interrupted plan goes on as it would have.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from statistics import median_high
@@ -139,8 +137,8 @@ def _move(count: int, giver: Member, taker: Member, why: str) -> Step:
 
 
 def _drain(model: ClusterModel, wants: Goal) -> Step | None:
-    """The nodes of an emptied shard wait for the later rules. Those of versions before 0.11.0 replicate the last
-    target instead. That is the shard with most copies, so that they are surplus there, and free to go elsewhere."""
+    """The nodes of an emptied shard wait for the later rules. Those of Redis replicate the last target instead.
+    That is the shard with most copies, so that they are surplus there, and free to go elsewhere."""
     excess = _excess_slots(model, wants)
     if not (givers := [owner for owner in _by_address(model.owners) if owner not in excess]):
         return None

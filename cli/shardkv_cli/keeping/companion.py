@@ -1,13 +1,11 @@
 """What ``up`` does while its nodes run: joins them to the cluster, and runs the keeper."""
 
-from __future__ import annotations
-
 import json
 import signal
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 import trio
 
@@ -19,16 +17,16 @@ from ..exits import Failure
 from ..launcher.board import Board
 from ..launcher.supervise import Launcher
 from ..survey.view import parse_info
+from ..waiting import remaining
 from .keeper import Keeper
 from .keeper_log import KeeperLog
 
 LOG: Final = "keeper.log"
-POLL_SECONDS: Final = 0.1
 WHOLE_SECONDS: Final = 60.0
 JOIN_SECONDS: Final = 15.0
 
 #: Creates a keeper from some node addresses and a function that lists the nodes that should be members.
-KeeperOf: TypeAlias = Callable[[Sequence[Address], Callable[[], Collection[Address]]], Keeper]
+type KeeperOf = Callable[[Sequence[Address], Callable[[], Collection[Address]]], Keeper]
 
 
 async def require_cluster(seed: Address, access: Access) -> None:
@@ -82,28 +80,28 @@ class Companion:
 
 async def bring_in(keeper: Keeper) -> None:
     """Have the nodes join. A cluster that is just being made may refuse them for a moment. Raises Failure."""
-    deadline = trio.current_time() + JOIN_SECONDS
-    while True:
+
+    async def refusal() -> Failure | None:
         try:
             await keeper.bring_in()
-            return
-        except Failure:
-            if trio.current_time() > deadline:
-                raise
-        await trio.sleep(POLL_SECONDS)
+        except Failure as failure:
+            return failure
+        return None
+
+    if failure := await remaining(refusal, JOIN_SECONDS):
+        raise failure
 
 
 async def trouble(keeper: Keeper) -> str:
     """What is wrong with the cluster after it has had time to converge; empty if nothing is."""
-    deadline = trio.current_time() + WHOLE_SECONDS
-    while True:
+
+    async def wrong() -> str:
         try:
-            wrong = next((found.text for found in examine(await keeper.look()) if found.serious), "")
+            return next((found.text for found in examine(await keeper.look()) if found.serious), "")
         except Failure as failure:
-            wrong = failure.message
-        if not wrong or trio.current_time() > deadline:
-            return wrong
-        await trio.sleep(POLL_SECONDS)
+            return failure.message
+
+    return await remaining(wrong, WHOLE_SECONDS)
 
 
 def print_state(launcher: Launcher, wrong: str, place: Address, as_json: bool) -> None:

@@ -1,38 +1,36 @@
 """What ``up --detach`` does once its nodes run in the background: it waits for a healthy cluster, and shows it."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
-
-import trio
 
 from ..access import Access
 from ..address import Address
 from ..advice.examination import examine
+from ..advice.findings import Finding
 from ..exits import Failure, run
 from ..render import emit, show
 from ..shell_commands import admin_command, stopping_command
 from ..survey.asking import survey
 from ..survey.reports import Survey
 from ..survey.tables import nodes_table
-from .companion import POLL_SECONDS, WHOLE_SECONDS, how_to_reach
+from ..waiting import remaining
+from .companion import WHOLE_SECONDS, how_to_reach
 
 
 async def until_healthy(place: Address, access: Access) -> Survey:
     """Waits until a cluster passes the check, and for a while until its replicas have their data. Raises Failure."""
-    deadline = trio.current_time() + WHOLE_SECONDS
-    while True:
+    seen = Survey(place, ())
+
+    async def problems() -> list[Finding]:
+        nonlocal seen
         seen = await survey(place, access)
-        late = trio.current_time() > deadline
-        serious = [found.text for found in examine(seen) if found.serious and not (late and found.kind == "copying")]
-        if not serious:
-            return seen
-        if late:
-            raise Failure(
-                f"the cluster runs but is not healthy: {serious[0]} ({admin_command('check', place)} has details)"
-            )
-        await trio.sleep(POLL_SECONDS)
+        return [found for found in examine(seen) if found.serious]
+
+    if serious := [found.text for found in await remaining(problems, WHOLE_SECONDS) if found.kind != "copying"]:
+        raise Failure(
+            f"the cluster runs but is not healthy: {serious[0]} ({admin_command('check', place)} has details)"
+        )
+    return seen
 
 
 def show_cluster(place: Address, access: Access, folder: Path, *, was_running: bool, as_json: bool) -> None:

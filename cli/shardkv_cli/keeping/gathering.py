@@ -1,9 +1,5 @@
 """``up --hosts``: waits until enough hosts have joined, and forms the cluster from their nodes."""
 
-from __future__ import annotations
-
-import trio
-
 from ..access import Access
 from ..advice.examination import disagreements
 from ..client import all_or_first_failure, connect, each
@@ -12,8 +8,8 @@ from ..cluster.voters import knows_voters
 from ..exits import Failure
 from ..planning.plan import ClusterPlan, Member, arrange, by_turns
 from ..render import Progress
-from ..survey.reports import NodeReport, Survey
-from ..waiting import POLL_SECONDS
+from ..survey.reports import AnsweringNode, NodeReport, Survey
+from ..waiting import remaining
 from .home import Shape
 from .keeper import Keeper
 
@@ -22,23 +18,26 @@ async def gather(keeper: Keeper, shape: Shape, patience: float, access: Access) 
     """Give the nodes of all hosts their slots and roles, once they are there. Raises Failure if after ``patience``
     seconds there are too few."""
     await keeper.bring_in()
-    deadline = trio.current_time() + patience
-    while True:
+    there: list[AnsweringNode] = []
+    is_formed = False
+
+    async def lack() -> str:
+        nonlocal there, is_formed
         seen = await keeper.look()
-        if any(node.line.slots for node in seen.nodes):
-            return  # the cluster has already been formed
-        there = [node for node in seen.nodes if node.failure is None]
+        there, is_formed = seen.answering, any(node.line.slots for node in seen.nodes)
         hosts = {node.address.host for node in there}
         are_enough = len(hosts) >= shape.hosts and len(there) >= shape.working
-        if are_enough and all_nodes_met(seen):
-            break
-        if trio.current_time() > deadline:
-            trouble = "not all nodes know each other" if are_enough else "too few hosts"
-            raise Failure(
-                f"{trouble}: after {patience:g} s there are {len(there)} of {shape.working} nodes on {len(hosts)} "
-                f"of {shape.hosts} hosts"
-            )
-        await trio.sleep(POLL_SECONDS)
+        if is_formed or (are_enough and all_nodes_met(seen)):
+            return ""
+        return (
+            f"{'not all nodes know each other' if are_enough else 'too few hosts'}: after {patience:g} s there are "
+            f"{len(there)} of {shape.working} nodes on {len(hosts)} of {shape.hosts} hosts"
+        )
+
+    if trouble := await remaining(lack, patience):
+        raise Failure(trouble)
+    if is_formed:
+        return
     in_order = sorted(there, key=lambda node: node.address)
 
     async def as_member(node: NodeReport) -> Member:

@@ -1,7 +1,5 @@
 """The nodes that ``up`` runs on this host: their roles, and the files that start them as a cluster."""
 
-from __future__ import annotations
-
 import ipaddress
 import os
 import secrets
@@ -19,7 +17,7 @@ from shardkv.config.quoting import quote
 
 from ..access import Access
 from ..address import Address
-from ..exits import Failure
+from ..exits import Failure, Unchanged
 from ..launcher.kept_options import kept_file_and_port
 from ..launcher.launch import prepare
 from ..launcher.node_files import NODES_CONF, stored_nodes
@@ -122,9 +120,22 @@ def options_of(host: str | None, access: Access, options: Sequence[str]) -> list
     return ["--bind", host, "--cluster-announce-ip", host]
 
 
+def _refuse_used_homes(plan: LaunchPlan) -> None:
+    """A new cluster must not overwrite the nodes.conf of a node that has run. One that an interrupted start has left
+    has only configuration files beside it. Raises Failure."""
+    for node in plan.nodes:
+        if os.path.isfile(node.home / NODES_CONF) and any(each.suffix != ".conf" for each in node.home.glob("*")):
+            raise Unchanged(
+                f"{node.home} has a node of an earlier cluster, but {plan.nodes[0].home} has none",
+                f"To run the earlier nodes, give --port {node.home.name}. For a new cluster, give another --dir",
+            )
+
+
 def create_files(plan: LaunchPlan, home: Home, access: Access, seed: Address | None, kept: Sequence[str] = ()) -> None:
     """Makes the folders and files of the nodes. ``kept``: the end of the plan's options, which later runs keep. Raises
     Failure."""
+    if home.newborn is not None:
+        _refuse_used_homes(plan)
     lines = "".join(f"{line.text}\n" for line in cmdline.parse(plan.options[: len(plan.options) - len(kept)]).lines)
     if access.password is not None and access.user is None:
         lines += "".join(f"{name} {quote(access.password)}\n" for name in ("requirepass", "masterauth"))

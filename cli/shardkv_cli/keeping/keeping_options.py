@@ -1,19 +1,16 @@
 """The command-line options of the keeper."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import wraps
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
 from ..numbers import FloatRange
 from .keeper import Limits
 
-R = TypeVar("R")
 USUAL = Limits()
 
 
@@ -26,7 +23,7 @@ class Keeping:
     tolerance: float
 
 
-def keeping_options(command: Callable[..., R]) -> Callable[..., R]:
+def keeping_options[R](command: Callable[..., R]) -> Callable[..., R]:
     """Adds --keep and its limits to a click command, which gets them as one ``keeping: Keeping``."""
 
     @click.option("--keep", is_flag=True, help="Keep the cluster healthy and balanced while this runs.")
@@ -71,7 +68,7 @@ def keeping_options(command: Callable[..., R]) -> Callable[..., R]:
     return with_keeping
 
 
-def folder_option(text: str) -> Callable[[Callable[..., R]], Callable[..., R]]:
+def folder_option[R](text: str) -> Callable[[Callable[..., R]], Callable[..., R]]:
     """``--dir``, the folder of a local cluster, with this help text."""
     kind = click.Path(file_okay=False, path_type=Path)
     return click.option("--dir", "folder", type=kind, default=Path("cluster"), show_default=True, help=text)

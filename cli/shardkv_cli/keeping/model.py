@@ -3,18 +3,16 @@
 Applying a step to the model predicts the cluster's state, so plans can be computed, shown and tested without nodes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import ClassVar, Final, Protocol, TypeAlias
+from typing import ClassVar, Final, Protocol
 
 from ..address import Address
 from ..shell_commands import admin_command, redis_cli_command
 from ..slots import show_ranges, to_ranges
 
 #: A slot's cost: CPU seconds per second, and bytes.
-Cost: TypeAlias = tuple[float, float]
+type Cost = tuple[float, float]
 NOTHING: Final = (0.0, 0.0)
 
 
@@ -291,4 +289,4 @@ class SetVoters(_Change):
         return model.but(*(replace(member, votes=member.id in ids) for member in model.members))
 
 
-Step: TypeAlias = Join | Rejoin | Attach | Release | Forget | HandOver | MoveSlots | SetVoters
+type Step = Join | Rejoin | Attach | Release | Forget | HandOver | MoveSlots | SetVoters

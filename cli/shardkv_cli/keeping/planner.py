@@ -18,12 +18,9 @@ Each rule decreases a quantity that no later rule increases, so the process term
 is redundant. ``add-host`` and ``remove-host`` plan here too, with the rules of ``host_rules.py`` in place of 2 to 8.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from typing import TypeAlias
 
 from ..cluster.migration.atomic import GROUP
 from ..planning.placement import overlap, uneven_primaries
@@ -52,7 +49,7 @@ class Idle:
     why: str = ""
 
 
-Rule: TypeAlias = Callable[[ClusterModel, Goal], Step | Idle | None]
+type Rule = Callable[[ClusterModel, Goal], Step | Idle | None]
 
 
 def next_step(model: ClusterModel, wants: Goal, rules: Sequence[Rule] = ()) -> Step | Idle:

@@ -1,8 +1,6 @@
 """``shardkv-admin up``: runs nodes on this host as a new cluster or as part of an existing one, optionally with a
 keeper."""
 
-from __future__ import annotations
-
 import shlex
 import sys
 from collections.abc import Callable, Collection, Sequence
@@ -128,14 +126,14 @@ def up(
     with errors_as_json(as_json, command="up", result="failed"):
         if seed is not None:
             run(lambda: require_cluster(seed, access))
-        file, _ = kept_options.kept_file_and_port(folder)
-        merge = partial(kept_options.merged, folder, password=access.password is not None, config_file=file)
-        (shared, remarks), (kept, _) = merge(options), merge(())
+        (shared, remarks), (kept, _) = kept_options.merged(folder, options), kept_options.merged(folder, ())
         try:
             words = [*options_of(host, access, shared), *(COUNTING if keeping.on else ()), *shared]
             home = plan_home(shape, port, folder.absolute(), words, command, joins=seed is not None)
         except ValueError as error:
             raise click.UsageError(str(error)) from None
+        if access.password is None:
+            kept_options.require_password_kept(folder, home.plan.given, "give --password or REDISCLI_AUTH")
 
         def keeper_of(places: Sequence[Address], own: Callable[[], Collection[Address]]) -> Keeper:
             wants = partial(default_goal, shards=shards, replicas=replicas, tolerance=keeping.tolerance)
@@ -143,9 +141,8 @@ def up(
 
         def prepare(plan: LaunchPlan) -> None:
             create_files(plan, home, access, seed, shared)
-            homes = [node.home for node in plan.nodes]
-            kept_options.begin_aofs(homes, shared)
             if seed is None:
+                homes = [node.home for node in plan.nodes]
                 shared_options.share(plan.folder, homes, shared, kept, shape.replicas if is_new else replicas)
 
         def launch(joined: Callable[[str], None] = lambda _: None) -> int:

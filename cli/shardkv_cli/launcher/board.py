@@ -1,7 +1,5 @@
 """The status of a launcher's nodes: a live table on a terminal, otherwise one line (or one JSON object) per change."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys
@@ -92,7 +90,7 @@ class Board:
             nowhere = os.open(os.devnull, os.O_WRONLY)
             os.dup2(nowhere, sys.stdout.fileno())
             os.close(nowhere)
-        except (OSError, SystemExit):
+        except OSError, SystemExit:
             pass  # rich has redirected its output to /dev/null and tries to exit
 
     def _table(self, now: float) -> Table:

@@ -1,11 +1,8 @@
 """``shardkv-node launch``: the per-host launcher. ``plan`` describes the processes, and ``supervise`` runs them."""
 
-from __future__ import annotations
-
 import errno
 import os
 import shlex
-import socket
 import sys
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
@@ -15,21 +12,24 @@ from typing import Any
 
 import click
 import trio
+from shardkv_node.clients.listeners import ListenFault, listen_tcp
 
 from shardkv.config.quoting import quote
 
 from ..access import json_option
 from ..address import HIGHEST_PORT
+from ..config_files import SECRET_FILE
 from ..exits import Failure, run
-from ..platforms import cores, host_memory, listener_on
+from ..other_processes import listener_on
+from ..platforms import cores, host_memory
 from ..render import emit, errors_as_json, show
 from ..shell_commands import stopping_command
 from . import background, kept_options
 from .node_files import LAUNCH_CONF, NODES_CONF, ports_in, write_launch_conf, write_node_confs
 from .plan import DEFAULT_PORT, NODE_COMMAND, LaunchPlan, plan_launch, read_options
 from .processes import read_record, remove_record, write_record
-from .remarks import folder_remarks, memory_needed, memory_remarks
-from .secret import SECRET_FILE, cluster_secret
+from .remarks import folder_remarks, memory_needed, memory_remarks, remarks_on_other_hosts
+from .secret import cluster_secret
 from .supervise import LOG, Launcher
 
 
@@ -69,13 +69,10 @@ def require_idle(plan: LaunchPlan) -> None:
 def is_busy(host: str, port: int) -> bool:
     """Whether a listener on this port would be refused now."""
     try:
-        family, kind, protocol, _, where = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0]
-        with socket.socket(family, kind, protocol) as trial:
-            trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # ignore connections in TIME_WAIT
-            trial.bind(where)
-            trial.listen(1)
-    except OSError as error:
-        return error.errno == errno.EADDRINUSE  # the node reports other errors in more detail
+        for trial in listen_tcp([host], port, 1):
+            trial.close()
+    except ListenFault as fault:  # The node reports other errors in more detail.
+        return isinstance(fault.__cause__, OSError) and fault.__cause__.errno == errno.EADDRINUSE
     return False
 
 
@@ -193,19 +190,26 @@ def launch(
             plan, remarks = plan_for_folder(nodes, port, folder, options, command)
         except ValueError as error:
             raise click.UsageError(str(error)) from None
-        for remark in (*remarks, *folder_remarks(plan), *memory_remarks(plan, host_memory())):
-            click.echo(remark, err=True)
+        _tell([*remarks, *folder_remarks(plan), *memory_remarks(plan, host_memory())])
+        next_steps = list(remarks_on_other_hosts(plan))
         if dry_run:
+            _tell(next_steps)
             show_plan(plan, as_json)
             return
         if not detach:
-            sys.exit(start(plan, as_json))
+            sys.exit(start(plan, as_json, beside=partial(_when_ready, lambda _: _tell(next_steps))))
         require_idle(plan)
         background.detach(plan.folder, lambda ready: start(plan, as_json, beside=partial(_when_ready, ready)))
+    _tell(next_steps)
     if as_json:
         emit(document(plan))
     else:
         show(f"All {len(plan.nodes)} node(s) answer. Stop them with: {stopping_command(plan.folder)}")
+
+
+def _tell(remarks: Sequence[str]) -> None:
+    for remark in remarks:
+        click.echo(remark, err=True)
 
 
 def plan_for_folder(
@@ -220,7 +224,7 @@ def plan_for_folder(
         file, words = Path(words[0]).absolute(), words[1:]
     folder = (folder or Path(read_options(file)[0].dir)).absolute()
     last_file, last_port = kept_options.kept_file_and_port(folder)
-    options, remarks = kept_options.merged(folder, words, password=True, config_file=file or last_file)
+    options, remarks = kept_options.merged(folder, words)
     if file is None and last_file is not None:
         file = last_file
         remarks.append(f"Configuration file kept from the last run: {file}")
@@ -230,7 +234,7 @@ def plan_for_folder(
         first, earlier = plan_launch(1, port, folder, options, command, file).nodes[0].probe.port, ports_in(folder)
         nodes = next(number for number in count() if first + number not in earlier) or cores()
     plan = plan_launch(nodes, port, folder, options, command, file)
-    kept_options.require_password_kept(folder, plan.given)
+    kept_options.require_password_kept(folder, plan.given, "set requirepass, or start them with shardkv-admin up")
     return plan, remarks
 
 

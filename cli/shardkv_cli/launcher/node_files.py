@@ -8,8 +8,6 @@
 | ``DIR/PORT/node.conf`` | a few defaults, and what CONFIG REWRITE saves. launch.conf overrides it |
 """
 
-from __future__ import annotations
-
 import glob
 import shlex
 from collections.abc import Collection, Sequence
@@ -20,9 +18,9 @@ from shardkv_node.disk.durable_files import write_atomically
 from shardkv_node.disk.secret_file import PRIVATE
 
 from shardkv.config import Line, cmdline
-from shardkv.config.quoting import to_bytes
 from shardkv.config.rewrite import SIGNATURE
 from shardkv.config.texts import read_text
+from shardkv.utf8 import to_bytes
 
 from ..survey.view import NodeLine, parse_node
 from . import launch_conf
@@ -107,7 +105,7 @@ def stored_nodes(home: Path) -> list[NodeLine]:
     """The nodes in a node's nodes.conf. There are none if it cannot be read."""
     try:
         return [parse_node(line) for line in _text(home / NODES_CONF).splitlines() if not line.startswith("vars ")]
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return []
 
 

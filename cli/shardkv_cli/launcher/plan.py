@@ -1,7 +1,5 @@
 """Plans the processes of one host from a configuration file and options: their ports, folders and command lines."""
 
-from __future__ import annotations
-
 import glob
 import sys
 from collections.abc import Mapping, Sequence
@@ -12,10 +10,9 @@ from typing import Final
 from shardkv.config import Config, ConfigFault, Line, cmdline, conffile, fault_line
 
 from ..address import HIGHEST_PORT, Address
-from ..config_files import read_files
+from ..config_files import SECRET_FILE, read_files
 from ..survey.view import BUS_OFFSET
 from .node_files import LAUNCH_CONF, NODE_CONF
-from .secret import SECRET_FILE
 
 DEFAULT_PORT: Final = 7000
 #: With -P, modules are not looked up in the current folder.

@@ -3,8 +3,6 @@
 A pid that was read from a file is only signalled through ``Identity``, so that no other process is affected.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal
@@ -14,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ..exits import Failure
-from ..platforms import start_time
+from ..other_processes import start_time
 
 RECORD = "launch.json"
 POLL_SECONDS = 0.05
@@ -107,7 +105,7 @@ def read_record(folder: Path) -> Record | None:
             Identity(int(document["pid"]), str(document["started"])),
             tuple((int(node["port"]), Identity(int(node["pid"]), str(node["started"]))) for node in document["nodes"]),
         )
-    except (FileNotFoundError, ValueError, KeyError, TypeError):
+    except FileNotFoundError, ValueError, KeyError, TypeError:
         return None
     except OSError as error:
         raise Failure(f"{error.filename}: {error.strerror}") from None

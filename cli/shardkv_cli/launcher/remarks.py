@@ -1,16 +1,15 @@
 """What an operator should know about a launch before its nodes start."""
 
-from __future__ import annotations
-
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Final
 
-from shardkv.config.quoting import to_text
+from shardkv.utf8 import to_text
 
+from ..config_files import SECRET_FILE
 from .node_files import ports_in
 from .plan import LaunchPlan
-from .secret import SECRET_FILE, read_secret
+from .secret import read_secret
 
 _MB: Final = 2**20
 #: What the interpreter of a node needs, by docs/sizing.md.
@@ -37,6 +36,26 @@ def memory_remarks(plan: LaunchPlan, available: int) -> Iterator[str]:
     )
     if needed > available:
         yield f"Warning: this host has only {available // _MB:,} MB. Lower maxmemory, or run fewer nodes."
+
+
+def remarks_on_other_hosts(plan: LaunchPlan) -> Iterator[str]:
+    """At the first launch of a folder, say what a cluster of several hosts needs."""
+    config = plan.config
+    if ports_in(plan.folder):
+        return
+    if config.protected_mode and not (config.requirepass or config.user or config.aclfile):
+        yield "Only this host can use the nodes. For a cluster of several hosts, give each the same --requirepass."
+    elif not plan.local:
+        ports, bus_ports = _span(node.probe.port for node in plan.nodes), _span(node.bus_port for node in plan.nodes)
+        yield (
+            f"Other hosts must reach the ports {ports} and {bus_ports}. Once they all run, name the HOST:PORT of each "
+            "node to shardkv-admin create-cluster."
+        )
+
+
+def _span(ports: Iterable[int]) -> str:
+    first, *others = ports
+    return f"{first} to {others[-1]}" if others else str(first)
 
 
 def folder_remarks(plan: LaunchPlan) -> Iterator[str]:

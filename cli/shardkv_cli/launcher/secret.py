@@ -1,7 +1,5 @@
 """The secret that the nodes of one launcher share: made once, readable by its owner only, never on a command line."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import stat
@@ -9,11 +7,11 @@ from pathlib import Path
 
 from shardkv_node.disk.secret_file import PRIVATE, parse_secrets
 
-from shardkv.config.quoting import to_text
+from shardkv.utf8 import to_text
 
+from ..config_files import SECRET_FILE
 from ..exits import Failure
 
-SECRET_FILE = "cluster-secret"
 SECRET_BYTES = 32
 
 

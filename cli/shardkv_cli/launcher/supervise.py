@@ -5,13 +5,10 @@ stops, since retrying cannot fix wrong options or a busy port. After a later cra
 exits with code 0 was shut down by a client and stays down.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess
 from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import BinaryIO
 
@@ -174,8 +171,6 @@ class Launcher:
 
     async def _run_once(self, spec: NodeSpec, node: NodeStatus) -> int:
         """One run of one node, from its start to its exit code. Raises OSError if it cannot be spawned."""
-        with suppress(OSError):  # A node of a version before 0.12.0 would not delete it.
-            (spec.home / STARTING).unlink()
         with output_of(spec.home) as output:
             process = await trio.lowlevel.open_process(
                 list(spec.words),

@@ -1,7 +1,5 @@
 """Copies the blessings of keys, which DUMP leaves out. That happens whenever keys are compared or copied again."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from shardkv.keyspace.blessings import bless_request
@@ -33,13 +31,13 @@ class BlessingCopier:
         if not names:
             return
         flags = await primary.ask_ignoring(_GONE, [(database, [b"BLESS", b"GET", key]) for database, key in names])
-        parcels = [
+        batches = [
             RequestBatch(key_slot(key), [(database, bless_request(key, blessed=bool(found)))])
             for (database, key), found in zip(names, flags, strict=True)
             if found is not None
         ]
-        while parcels:
-            answers = await target.servers.send(parcels)
+        while batches:
+            answers = await target.servers.send(batches)
             failed = [at for at, answer in enumerate(answers) if error_in(answer) not in ("", _GONE)]
-            parcels = [parcels[at] for at in failed]
-            await target.back_off(parcels, [answers[at] for at in failed])
+            batches = [batches[at] for at in failed]
+            await target.back_off(batches, [answers[at] for at in failed])

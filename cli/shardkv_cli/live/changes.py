@@ -1,11 +1,9 @@
 """Splits a replication stream into changes, each with its end offset and keys. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import Final, TypeAlias
+from typing import Final
 
 from shardkv.acl.selector import WRITE
 from shardkv.declaration.rights import keys_of
@@ -18,11 +16,11 @@ from ..files.rdb_walk import readable
 from ..module_data import DEFINITION_COMMANDS
 
 #: A position in a stream: an offset, and the database that is selected there.
-Place: TypeAlias = tuple[int, int]
+type Place = tuple[int, int]
 #: A key with its database.
-Name: TypeAlias = tuple[int, bytes]
+type Name = tuple[int, bytes]
 #: A request with the database that it runs in.
-Step: TypeAlias = tuple[int, list[bytes]]
+type Step = tuple[int, list[bytes]]
 #: Function libraries and search indexes have a ``Name`` too, with one of these in the place of the database.
 LIBRARIES: Final = -1
 INDEXES: Final = -2
@@ -252,6 +250,3 @@ def names_of(step: Step) -> list[Name]:
         text = b" ".join(words[:2])[:64].decode("utf-8", "backslashreplace")
         raise UnsupportedChange(f"the source replicated an unknown command: {text}")
     return [(database, words[at]) for at in command.key_positions(words)] + _in_other_database(words)
-
-
-Way = Treatment  #: its name before 0.5.0 (9e05262b)

@@ -1,12 +1,11 @@
 """``shardkv-admin import redis://...``: the prompts and messages of a live import."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 from collections.abc import Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -15,15 +14,16 @@ from ..address import Address
 from ..confirmation import confirmed
 from ..exits import Failure, run
 from ..render import finish, print_lines, show
+from ..shell_commands import redis_cli_command
+from .conflict_check import ConflictCheck
 from .display import Display
 from .dry_run import predict_refusal
-from .examination import Examination
 from .feed import Feed
 from .following import SIGNALLED_HOLD_SECONDS, Following, ImportProgress
-from .imported_keys import ImportedKeys, record_path
+from .imported_keys import ImportedKeys
 from .permit import Permit, counted
-from .plan import ImportPlan, plan_import, usual_positions
-from .position import InUse, end_position, locked
+from .plan import ImportPlan, endpoint_of, plan_import, usual_positions
+from .position import InUse, end_position, keep_position, locked, record_path
 from .saved_values import SavedValues
 from .servers import reach
 from .shard_importer import ShardImporter
@@ -46,6 +46,8 @@ class ImportOptions:
     yes: bool
     dry_run: bool
     as_json: bool
+    rehearse: bool
+    redis_cli: Sequence[str]  #: the options with which that program reaches the source
 
     @property
     def follows(self) -> bool:
@@ -64,7 +66,7 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
         return run(lambda: plan_import(source, outside, to, access, path))
 
     plan = planned(path := paths()[0])
-    print_lines(options.as_json, *_described(plan, source, to))
+    print_lines(options.as_json, *_described(plan, source, to), *_cutover_plan(source, options))
     if options.dry_run:
         permit = _permit(plan, path, replace=options.replace)
         with closing(permit.imported), closing(SavedValues(None)) as saved:
@@ -75,8 +77,8 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
     confirmed(_question(plan, source, to, replace=options.replace), yes=options.yes)
 
     async def go() -> Following:
-        carriers = await _importers(plan, outside, access, permit, saved)
-        following = Following(carriers, outside, plan.position, path, display.update)
+        importers = await _importers(plan, outside, access, permit, saved)
+        following = Following(importers, outside, plan.position, path, display.update, rehearses=options.rehearse)
 
         def in_step(seen: ImportProgress) -> None:
             _warn_of_adopted(permit)
@@ -87,8 +89,11 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
 
     with ExitStack() as locks:
         plan = planned(path := _lock_one(paths(), locks))  # Another import may have run since the question.
+        switch = _switch(plan, to, run(lambda: endpoint_of(plan.target)))
         permit = _permit(plan, path, replace=options.replace)
         locks.callback(permit.imported.close)
+        if plan.displaces:
+            permit.imported.before_saving = partial(_keep_other_import, path)
         saved = locks.enter_context(closing(SavedValues(path)))
         try:
             with Display(plan.total, quiet=options.as_json) as display:
@@ -96,7 +101,7 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, o
         finally:
             if permit.imported.is_saved:  # A run that is refused takes nothing over.
                 _warn_of_adopted(permit)
-        _conclude(following, source, to, path, options, saved.files)
+        _conclude(following, source, to, path, options, saved.files, switch=switch)
 
 
 def _lock_one(paths: Sequence[Path], locks: ExitStack) -> Path:
@@ -109,6 +114,10 @@ def _lock_one(paths: Sequence[Path], locks: ExitStack) -> Path:
             locks.callback(locked(path).release)
             return path
     return own
+
+
+def _keep_other_import(path: Path) -> None:
+    show(f"Warning: {path} belonged to another import. Give that one --position {keep_position(path)}.", err=True)
 
 
 def _warn_of_adopted(permit: Permit) -> None:
@@ -124,8 +133,7 @@ def _warn_of_adopted(permit: Permit) -> None:
 def _permit(plan: ImportPlan, path: Path, *, replace: bool) -> Permit:
     """What the earlier runs have recorded. Raises Failure."""
     position, imported = plan.position, ImportedKeys(record_path(path), takes_back=replace)
-    imported.load(frozenset(position.uncompared))
-    imported.has_definitions = position.records_definitions
+    imported.load()
     caught_up = position.followed
     if not plan.continues:
         imported.release()
@@ -133,22 +141,55 @@ def _permit(plan: ImportPlan, path: Path, *, replace: bool) -> Permit:
     return Permit(imported, replace, caught_up, set(position.servers), set(position.sources))
 
 
+def _switch(plan: ImportPlan, to: Address, endpoint: Address | None) -> str:
+    """The sentences that tell where the clients go after a cutover."""
+    switch = f"Switch the clients to {endpoint or to} now, and stop the source."
+    if endpoint:
+        return f"{switch} That is an endpoint port; cluster clients and Sentinel clients use {to} instead."
+    if plan.target.clustered and not plan.source.shards[0].slots:
+        return f"{switch} They need cluster support there, unless the nodes have cluster-proxy."
+    return switch
+
+
 def _conclude(
-    following: Following, source: Address, to: Address, path: Path, options: ImportOptions, saved: Sequence[Path]
+    following: Following,
+    source: Address,
+    to: Address,
+    path: Path,
+    options: ImportOptions,
+    saved: Sequence[Path],
+    *,
+    switch: str,
 ) -> None:
-    """Print the outcome. Raises Failure if the target is incomplete."""
+    """Print the outcome, after a cutover with ``switch``. Raises Failure if the target is incomplete."""
     standing = following.standing
     complete = following.held if following.hold is not None or options.hold is not None else following.verified
     if not complete:
         raise Failure(f"interrupted: {to} does not have everything yet; the same command resumes from here")
     show(*(f"Warning: {warning}." for warning in following.warnings), err=True)
-    if following.held:
-        end_position(path)  # A later import starts from scratch, but the record shows what clients delete.
+    more: dict[str, object] = {"saved": list(map(str, saved))} if saved else {}
+    if following.closed:
+        more["reopen"] = commands = [
+            redis_cli_command(place, "CLIENT", "UNPAUSE", options=options.redis_cli) for place in following.closed
+        ]
         outcome, lag = "held", 0
+        line = "\n  ".join(
+            [
+                f"Nothing is missing. {switch} {source} stays closed: its writers wait until it is stopped or "
+                "restarted, or until you open it again with:",
+                *commands,
+            ]
+        )
+        try:
+            end_position(path)  # A later import starts from scratch, but the record shows what clients delete.
+        except Failure as failure:
+            raise Failure(f"{failure.message}. The cutover itself has succeeded. {line}") from None
+    elif following.held:
+        outcome, lag = "rehearsed", 0
+        more["pause_seconds"] = round(following.paused_for, 3)
         line = (
-            f"Nothing is missing. {source} has paused writes for {following.hold:g} s, of which "
-            f"{following.pause_left:.1f} are left: switch the clients to {to} now. "
-            "Stop the source within that time, or it acknowledges the writes that wait there, and they are lost."
+            f"The rehearsal has paused writes for {following.paused_for:.2f} s. {source} takes writes again, so do not "
+            f"switch the clients. The same command without --rehearse{' and --replace' * options.replace} cuts over."
         )
     else:
         outcome, lag = "in step", standing.lag
@@ -162,7 +203,7 @@ def _conclude(
         compared=standing.compared,
         differed=standing.differed,
         lag=lag,
-        **{"saved": list(map(str, saved))} if saved else {},
+        **more,
     )
 
 
@@ -182,6 +223,15 @@ def _described(plan: ImportPlan, source: Address, to: Address) -> list[str]:
     ]
 
 
+def _cutover_plan(source: Address, options: ImportOptions) -> list[str]:
+    """What a cutover of this run does to the source."""
+    if options.wait and options.hold is None:
+        return []
+    if options.rehearse:
+        return [f"The rehearsal of the cutover pauses writes on {source}, and then frees it again."]
+    return [f"After a cutover, {source} stays closed for writes."]
+
+
 def _question(plan: ImportPlan, source: Address, to: Address, *, replace: bool) -> str:
     action = f"Resume the import into {to}" if plan.resumed else f"Copy everything into {to}, and follow {source}"
     return f"{action}{', undoing what others have written to the same keys there' * (replace and plan.there > 0)}?"
@@ -195,9 +245,10 @@ def _moment(seen: ImportProgress, source: Address, to: Address, options: ImportO
     lines = [f"In sync: {to} has everything that {source} has ({equal})."]
     if options.follows:
         lines += [
-            f"To switch without losing a write, run: kill -USR1 {os.getpid()}",
-            f"The import then pauses writes for {SIGNALLED_HOLD_SECONDS:g} s, copies the last ones, and reports when "
-            "to switch the clients.",
+            f"To {'rehearse the cutover' if options.rehearse else 'switch without losing a write'}, run: "
+            f"kill -USR1 {os.getpid()}",
+            f"The import then pauses writes, copies the last ones within {SIGNALLED_HOLD_SECONDS:g} s, and reports the "
+            "result.",
             f"For another time, press Ctrl-C and run the same command with --hold SECONDS"
             f"{' and' * options.replace}{_LATER * options.replace}.",
         ]
@@ -208,19 +259,19 @@ async def _importers(
     plan: ImportPlan, outside: Access, access: Access, permit: Permit, saved: SavedValues
 ) -> list[tuple[Shard, ShardImporter]]:
     """One for each primary of the source, each with connections of its own."""
-    position, examination = plan.position, Examination(permit, saved)
-    carriers = []
+    position, check = plan.position, ConflictCheck(permit, saved)
+    importers = []
     for shard in plan.source.shards:
         part = position.part(shard.slots)
         feed = Feed(shard.find, outside, (part.history, part.offset) if part else None)
-        carrier = ShardImporter(
+        importer = ShardImporter(
             feed,
             await reach(plan.target.address, access),
             outside,
             shard.scope,
             place=(part.offset, part.database) if part else None,
             permit=permit,
-            examination=examination,
+            check=check,
         )
-        carriers.append((shard, carrier))
-    return carriers
+        importers.append((shard, importer))
+    return importers

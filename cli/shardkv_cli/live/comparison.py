@@ -1,11 +1,8 @@
 """Compares the keys of one shard with the target's, copies those in doubt again, and records the results."""
 
-from __future__ import annotations
-
 from collections.abc import Container
 from itertools import chain, repeat
 from math import inf
-from typing import Final
 
 import trio
 
@@ -18,19 +15,10 @@ from .imported_keys import State
 from .key_scan import KeyScan
 from .marks import equal_at, equal_ones
 from .permit import Verdict, soon
+from .read_limit import KEYS_MAX
 from .reading import Values
 from .replay import Replay
-from .sieve import Sifted, sift
-
-#: The range of batch sizes for reading keys. Larger batches finish sooner but block the source longer.
-KEYS_READ: Final = range(20, 1001)
-READ_BYTES: Final = 4 << 20
-
-
-def _adjusted(count: int, size: int) -> int:
-    """How many keys to read after a batch of so many keys and bytes."""
-    factor = 2 if size < READ_BYTES // 4 else min(0.5, READ_BYTES / size) if size > READ_BYTES else 1
-    return min(KEYS_READ[-1], max(KEYS_READ[0], int(count * factor)))
+from .sieve import sift
 
 
 class Comparison:
@@ -38,8 +26,6 @@ class Comparison:
 
     def __init__(self, replay: Replay) -> None:
         self.differed = 0
-        self.at_once = KEYS_READ[0] * 10  #: how many keys to read next
-        self.sifted_at_once = self.at_once
         self._replay = replay
         self._primary, self._target, self._permit = replay.primary, replay.target, replay.target.permit
         self._doubts, self._rounds = replay.doubts, replay.rounds
@@ -75,21 +61,6 @@ class Comparison:
             self._target_runs = self._target.runs
         self._permit.note_runs(self._target.runs)
 
-    def adjust_batch(self, values: Values) -> None:
-        """Adjust the batch size for the next read."""
-        size = sum(len(value.payload) for value in values.values() if value is not None)
-        self.at_once = _adjusted(self.at_once, size)
-
-    def count_sifted(self, sifted: Sifted) -> None:
-        """Count the equal keys, and adjust the next batch."""
-        self.sifted_at_once = _adjusted(self.sifted_at_once, sifted.size)
-        self.compared += len(sifted)
-
-    async def _read(self, names: list[Name]) -> Values:
-        values = await self._replay.read(names)
-        self.adjust_batch(values)
-        return values
-
     # ---- rounds
 
     async def step(self) -> None:
@@ -98,10 +69,10 @@ class Comparison:
         if rounds.began is None:
             await self._begin_round()
         elif rounds.left:
-            if names := rounds.first(self.at_once, skipped=self._doubts):
+            if names := rounds.first(KEYS_MAX, skipped=self._doubts):
                 await self._compare(names)
         elif not self.scan.is_done:
-            await self.scan.step(rounds, self._sift, self.sifted_at_once)
+            await self.scan.step(rounds, self._sift)
         else:
             await self._primary.confirm_slots()
             if await self._target.confirm():
@@ -114,22 +85,24 @@ class Comparison:
         self._rounds.changed.update(self._doubts, self._replay.vectors.possibly_changed(history, statistics))
         self._rounds.begin(began)
 
-    async def _sift(self, database: int, keys: list[bytes]) -> list[Name]:
+    async def _sift(self, database: int, keys: list[bytes]) -> tuple[int, list[Name]]:
+        keys = keys[: await self._primary.batch_size(database)]
         history, requests = self._replay.feed.history, reading_requests(keys)
         values, offset = await self._primary.read_many(database, keys, requests)
         await self._replay.reach(history, offset)
         found = await read_keys(self._target.servers, database, keys, requests)
-        self.count_sifted(sifted := sift(self._replay, database, keys, values, found))
+        sifted = sift(self._replay, database, keys, values, found)
+        self.compared += len(sifted)
         self._permit.imported.note(sifted.others)
         self._permit.imported.note_copied(database, sifted.keys, sifted.marks)
         await self._blessings.copy(
             chain(zip(repeat(database), sifted.keys), sifted.others), self._primary, self._target
         )
-        return sifted.left
+        return len(keys), sifted.left
 
     async def _compare(self, names: list[Name]) -> None:
         """Compare source and target at the same stream position."""
-        values = await self._read(names)
+        values = await self._replay.read(names)
         found = await self._target.read([name for name in values if name not in self._doubts])
         equal = equal_ones(values, found)
         self.count(values, found, equal)
@@ -156,7 +129,7 @@ class Comparison:
     async def recopy(self) -> bool:
         """Copy some of the keys in doubt from the source, and compare them. Returns False, and writes none, if the rule
         stops at one. Raises Failure if one still differs."""
-        values = await self._read(self._doubts.first(self.at_once))
+        values = await self._replay.read(self._doubts.first(KEYS_MAX))
         found = await self._target.read(list(values))
         verdicts = {name: self._permit.verdict(name, values[name], there) for name, there in found.items()}
         if Verdict.STOP in verdicts.values():
@@ -205,7 +178,7 @@ class Comparison:
         if not left or self._target.distrusted:
             return
         await self._target.servers.aclose()  # A cancelled request may have left its reply there.
-        for at in range(0, len(left), self.at_once):
-            found = await self._target.read(left[at : at + self.at_once])
+        for at in range(0, len(left), KEYS_MAX):
+            found = await self._target.read(left[at : at + KEYS_MAX])
             if await self._target.confirm():
                 imported.note(found)

@@ -1,7 +1,5 @@
 """Receives one primary's snapshot and stream as a replica, by performing the effects of ``ReplicaLink``."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
@@ -13,7 +11,7 @@ from typing import IO, Final
 import trio
 from shardkv_node.clients.tls import Stream
 
-from shardkv.replication.replica import ReplicaLink, Settings
+from shardkv.replication.replica import ReplicaLink, Settings, acknowledgement
 from shardkv.replication.replica_effects import (
     Chunk,
     Continued,
@@ -45,6 +43,8 @@ PATIENCE: Final = 60.0
 PAUSE: Final = 0.2
 #: The most stream bytes buffered here. Beyond that the source buffers them, as for any replica.
 HELD_MAX: Final = 1 << 28
+#: No stream ends at this offset, since every command is longer. A primary that has streamed nothing is at 0.
+NO_OFFSET: Final = 1
 
 
 @dataclass(slots=True)
@@ -81,7 +81,7 @@ class Feed:
         self._reason = ""
         self.address: Address | None = None  #: the primary's address at the last connection attempt
         self.history, self.received = offer or ("", 0)  #: the replication id and the last offset received
-        self.applied = 0  #: the offset acknowledged to the primary
+        self.acknowledged = NO_OFFSET  #: see ``release_at``
         self.snapshot: Snapshot | None = None  #: not yet taken; it precedes the buffered stream
         self.size: int | None = None  #: of the incoming snapshot, if known
         self.online = False
@@ -112,9 +112,12 @@ class Feed:
                 self.news = trio.Event()
             await self.news.wait()  # a checkpoint even if it is set
 
-    def acknowledge(self, offset: int) -> None:
-        """The target has everything up to here."""
-        self.applied = offset
+    def release_at(self, offset: int) -> None:
+        """Tell a primary that is shutting down, and waits for its replicas, that the target has everything up to here.
+
+        Otherwise the import acknowledges nothing, because it cannot take over. FAILOVER would choose it if it had
+        acknowledged the whole stream, and WAIT would count it as a replica."""
+        self.acknowledged = offset
 
     async def reconnect(self) -> None:
         """Reconnect, because the primary may have changed."""
@@ -142,7 +145,7 @@ class Feed:
                     raise Failure(f"{self.address} is unreachable: {self._reason}")
                 if data is None:
                     offer = (self.history, self.received) if self.history else None
-                    todo += self._link.tick(now, self.applied, offer)
+                    todo += self._link.tick(now, self.acknowledged, offer)
                 elif data:
                     todo += self._link.received(data, now)
                 else:
@@ -161,7 +164,7 @@ class Feed:
             else:
                 try:
                     return bytes(await self._stream.receive_some(RECEIVE))
-                except (trio.BrokenResourceError, trio.ClosedResourceError):
+                except trio.BrokenResourceError, trio.ClosedResourceError:
                     return b""
         return None
 
@@ -173,7 +176,7 @@ class Feed:
                 self.received += len(data)
                 self.news.set()
             case Send(data):
-                await self._send(data, todo)
+                await self._send(acknowledgement(self.acknowledged) if self.online else data, todo)
             case Dial():
                 todo += await self._dial()
             case Hangup():
@@ -222,13 +225,13 @@ class Feed:
         try:
             with trio.fail_after(SILENCE):
                 await self._stream.send_all(data)
-        except (trio.BrokenResourceError, trio.ClosedResourceError, trio.TooSlowError):
+        except trio.BrokenResourceError, trio.ClosedResourceError, trio.TooSlowError:
             todo.clear()
             await self._disconnect()
             todo += self._link.lost(trio.current_time(), "nothing can be sent to it")
 
     async def _disconnect(self) -> None:
-        self.online = False
+        self.online, self.acknowledged = False, NO_OFFSET
         stream, self._stream = self._stream, None
         if stream is not None:
             await trio.aclose_forcefully(stream)

@@ -1,7 +1,5 @@
 """Runs the import of all shards, tracks its progress, saves the position and performs the cutover."""
 
-from __future__ import annotations
-
 import signal
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -15,11 +13,12 @@ from typing import Final
 import trio
 
 from ..access import Access
+from ..address import Address
 from ..client import connect
 from ..exits import Failure, first_of
 from ..render import show
 from ..waiting import until
-from .functions import match_functions
+from .library_comparison import match_functions
 from .pausing import pausing
 from .position import Part, Position, write_position
 from .reading import place_in
@@ -38,7 +37,7 @@ SHORT_ROUND_SECONDS: Final = 0.25
 STOP_SECONDS: Final = 30.0
 #: How long a run that ends waits for the answers to its last changes.
 WIND_DOWN_SECONDS: Final = 5.0
-#: How long the source is paused when a signal asks a running import for the cutover.
+#: How long the pause may take when a signal asks a running import for the cutover.
 SIGNALLED_HOLD_SECONDS: Final = 60.0
 #: For so long after a signal's comparison of all keys, a further signal does not repeat it.
 COMPARISON_HOLDS_SECONDS: Final = 600.0
@@ -71,9 +70,9 @@ class ImportProgress:
 class LagMeter:
     """Polls one primary's offset to measure the target's lag."""
 
-    def __init__(self, shard: Shard, carrier: ShardImporter) -> None:
+    def __init__(self, shard: Shard, importer: ShardImporter) -> None:
         self.shard = shard
-        self.carrier = carrier
+        self.importer = importer
         self.lag = 0
         self._seen: deque[tuple[float, int]] = deque()  #: (time, the primary's offset), not yet reached
         self._met = -inf  #: when it was last at an offset that the target has reached
@@ -85,43 +84,48 @@ class LagMeter:
     def note(self, offset: int, now: float) -> None:
         """The primary is at this offset."""
         self._seen.append((now, offset))
-        reached = self.carrier.offset
+        reached = self.importer.offset
         while self._seen and self._seen[0][1] <= reached:
             self._met = self._seen.popleft()[0]
         self.lag = max(0, offset - reached)
 
 
 class Following:
-    """A running import. ``show`` is called periodically with its progress."""
+    """A running import. ``show`` is called periodically with its progress. ``rehearses``: a cutover frees the source
+    again."""
 
     def __init__(
         self,
-        carriers: Sequence[tuple[Shard, ShardImporter]],
+        importers: Sequence[tuple[Shard, ShardImporter]],
         access: Access,
         position: Position,
         path: Path,
         show: Callable[[ImportProgress], None],
+        *,
+        rehearses: bool,
     ) -> None:
-        self._gauges = [LagMeter(shard, carrier) for shard, carrier in carriers]
-        self._permit = carriers[0][1].permit
+        self._meters = [LagMeter(shard, importer) for shard, importer in importers]
+        self._permit = importers[0][1].permit
         self._access = access
         self.position = position
         self._path = path
         self._show = show
+        self._rehearses = rehearses
         self.standing = self._sum()
-        self.held = False  #: the source's writes are paused, and the target has all of them
-        self.pause_left = 0.0  #: in seconds
+        self.held = False  #: the target has had all writes of the paused source
+        self.paused_for = 0.0  #: the seconds that this took
+        self.closed: list[Address] = []  #: the nodes of the source that stay paused
         self.verified = False  #: the run has ended with a comparison that found nothing
         self.warnings: list[str] = []
         self._following = False  #: a signal is the regular end of the run
         self._is_asked = False  #: a signal has asked for the cutover
-        self.hold: float | None = None  #: for how many seconds the cutover that has begun pauses the source
+        self.hold: float | None = None  #: how many seconds of pause the cutover that has begun may take
 
     async def run(self, *, wait: bool, hold: float | None, in_step: Callable[[ImportProgress], None]) -> None:
         """Follow until a signal; with ``wait``, until the target is in sync; with ``hold``, until it has the last
-        writes after pausing the source for that many seconds. ``in_step`` is called once. Raises Failure."""
-        for gauge in self._gauges:
-            gauge.carrier.before_writing = self.save
+        writes, within a pause of that many seconds. ``in_step`` is called once. Raises Failure."""
+        for meter in self._meters:
+            meter.importer.before_writing = self.save
         try:
             await self._follow(wait=wait, hold=hold, in_step=in_step)
         except BaseExceptionGroup as group:
@@ -134,10 +138,10 @@ class Following:
     async def _follow(self, *, wait: bool, hold: float | None, in_step: Callable[[ImportProgress], None]) -> None:
         async with trio.open_nursery() as nursery:
             try:
-                for gauge in self._gauges:
-                    nursery.start_soon(gauge.carrier.feed.run)
-                    nursery.start_soon(gauge.carrier.run)
-                    nursery.start_soon(self._measure, gauge)
+                for meter in self._meters:
+                    nursery.start_soon(meter.importer.feed.run)
+                    nursery.start_soon(meter.importer.run)
+                    nursery.start_soon(self._measure, meter)
                 nursery.start_soon(self._save_on)
                 with trio.CancelScope() as work:
                     nursery.start_soon(self._obey_signals, work)
@@ -172,8 +176,8 @@ class Following:
             self._following = self._is_asked = False
             if trio.current_time() > compared_at + COMPARISON_HOLDS_SECONDS:
                 show("Comparing all keys before the cutover.", err=True)
-                for gauge in self._gauges:
-                    gauge.carrier.replay.target.distrusted = True
+                for meter in self._meters:
+                    meter.importer.replay.target.distrusted = True
                 await self._compare_changes()
                 compared_at = trio.current_time()
             try:
@@ -189,7 +193,7 @@ class Following:
     async def _wind_down(self) -> None:
         """Let the changes in flight finish. Otherwise the next run would take any value of their keys for its own."""
         with trio.move_on_after(WIND_DOWN_SECONDS):
-            while [each for each in self._gauges if not each.carrier.wind_down()]:  # noqa: ASYNC110  # no event
+            while [each for each in self._meters if not each.importer.wind_down()]:  # noqa: ASYNC110  # no event
                 await trio.sleep(POLL_SECONDS)
 
     def _note_caught_up(self) -> None:
@@ -204,7 +208,7 @@ class Following:
         with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM, signal.SIGUSR1) as signals:
             async for number in signals:
                 if number != signal.SIGUSR1:
-                    if not (self._following and all(gauge.carrier.feed.online for gauge in self._gauges)):
+                    if not (self._following and all(meter.importer.feed.online for meter in self._meters)):
                         scope.cancel()
                     self._following = False
                 elif self._following:
@@ -224,11 +228,11 @@ class Following:
         if not self._permit.imported.is_saved:
             return
         parts = []
-        for gauge in self._gauges:
-            place, carrier = gauge.carrier.place, gauge.carrier
+        for meter in self._meters:
+            place, importer = meter.importer.place, meter.importer
             if place is not None:
-                self._permit.sources.add(carrier.feed.history)
-                parts.append(Part(gauge.shard.slots, carrier.feed.history, *place))
+                self._permit.sources.add(importer.feed.history)
+                parts.append(Part(meter.shard.slots, importer.feed.history, *place))
         permit = self._permit
         self.position = replace(
             self.position,
@@ -236,7 +240,6 @@ class Following:
             parts=tuple(parts),
             servers=tuple(sorted(permit.servers)),
             sources=tuple(sorted(permit.sources)),
-            uncompared=(),
         )
         write_position(self._path, self.position)
 
@@ -253,44 +256,46 @@ class Following:
                 return standing
             await trio.sleep(LOOK_SECONDS)
 
-    async def _measure(self, gauge: LagMeter) -> None:
+    async def _measure(self, meter: LagMeter) -> None:
         """Poll a primary's offset, following address changes."""
-        feed = gauge.carrier.feed
+        feed = meter.importer.feed
         while True:
             address = feed.address
             if address is not None:
                 with suppress(Failure):  # it is asked again later
                     async with connect(address, self._access) as client:
                         while feed.address == address:
-                            _, offset = place_in(await client.ask("INFO", "replication"), address)
-                            gauge.note(offset, trio.current_time())
+                            info = await client.text("INFO", "server", "replication")
+                            meter.note(place_in(info.encode(), address)[1], trio.current_time())
+                            if "shutdown_in_milliseconds" in info:
+                                feed.release_at(meter.importer.offset)
                             await trio.sleep(LOOK_SECONDS)
             await trio.sleep(LOOK_SECONDS)
 
     def _sum(self) -> ImportProgress:
-        carriers = [gauge.carrier for gauge in self._gauges]
+        importers = [meter.importer for meter in self._meters]
         now = trio.current_time()
-        sizes = [carrier.feed.size for carrier in carriers]
+        sizes = [importer.feed.size for importer in importers]
         return ImportProgress(
-            received=sum(carrier.feed.read for carrier in carriers),
+            received=sum(importer.feed.read for importer in importers),
             size=None if None in sizes else sum(size or 0 for size in sizes),
-            copied=sum(carrier.copied for carrier in carriers),
-            compared=sum(carrier.comparison.compared for carrier in carriers),
-            differed=sum(carrier.comparison.differed for carrier in carriers),
-            in_doubt=sum(len(carrier.replay.doubts) for carrier in carriers),
-            lag=sum(gauge.lag for gauge in self._gauges),
-            age=max(gauge.age(now) for gauge in self._gauges),
-            copying=any(carrier.replay.copying for carrier in carriers),
-            whole=all(carrier.comparison.is_whole for carrier in carriers),
+            copied=sum(importer.copied for importer in importers),
+            compared=sum(importer.comparison.compared for importer in importers),
+            differed=sum(importer.comparison.differed for importer in importers),
+            in_doubt=sum(len(importer.replay.doubts) for importer in importers),
+            lag=sum(meter.lag for meter in self._meters),
+            age=max(meter.age(now) for meter in self._meters),
+            copying=any(importer.replay.copying for importer in importers),
+            whole=all(importer.comparison.is_whole for importer in importers),
         )
 
     # ---- the last comparison, and the cutover
 
     async def _compare_changes(self, *, paused: bool = False) -> float:
         """Wait until all writes so far have been compared, and return the seconds that it took. Raises Failure."""
-        began, carriers = trio.current_time(), [gauge.carrier for gauge in self._gauges]
-        while [carrier for carrier in carriers if not carrier.has_compared(began)]:
-            if paused and not all(carrier.comparison.is_whole for carrier in carriers):
+        began, importers = trio.current_time(), [meter.importer for meter in self._meters]
+        while [importer for importer in importers if not importer.has_compared(began)]:
+            if paused and not all(importer.comparison.is_whole for importer in importers):
                 raise Failure(
                     "the target has restarted, failed over or moved slots, or another client has written to it, so all "
                     "keys must be compared again"
@@ -301,10 +306,10 @@ class Following:
     async def _verify(self, *, paused: bool = False) -> None:
         """Compare the latest writes and the functions. Raises Failure."""
         await self._compare_changes(paused=paused)
-        sources, target = [gauge.shard.address for gauge in self._gauges], self._gauges[0].carrier.target
+        sources, target = [meter.shard.address for meter in self._meters], self._meters[0].importer.target
         self.warnings += await match_functions(sources, self._access, target.places, target.access, self._permit)
         self.warnings += sorted(self._permit.warnings)
-        if kept := sum(gauge.carrier.comparison.scan.kept for gauge in self._gauges):
+        if kept := sum(meter.importer.comparison.scan.kept for meter in self._meters):
             self.warnings.append(
                 f"the target keeps {kept} key(s) that the source lacks, and that somebody else has written or an "
                 "earlier cutover has handed over"
@@ -312,12 +317,12 @@ class Following:
         self.standing, self.verified = self._sum(), True
 
     async def _hold(self, seconds: float) -> None:
-        """Pause the source's writes and compare the last ones. On Failure the pause is lifted."""
+        """Pause the source's writes, compare the last ones, and close the source. On Failure the pause is lifted."""
         self.hold = seconds
         try:
             await self._compare_changes()  # it also finds a new primary
             async with pausing(self._access) as pause:
-                await pause.connect({gauge.shard.address: gauge.shard.slots for gauge in self._gauges})
+                await pause.connect({meter.shard.address: meter.shard.slots for meter in self._meters})
                 before = inf
                 while SHORT_ROUND_SECONDS < (took := await self._compare_changes()) < before:
                     before = took
@@ -325,14 +330,17 @@ class Following:
                     await pause.begin(seconds)
                     await self._verify(paused=True)
                     await pause.extend()
-                    for gauge, last in zip(self._gauges, await pause.offsets(), strict=True):
-                        await until("the stream has ended", partial(gauge.carrier.has, last), inf)
-                if any(gauge.carrier.has_changes for gauge in self._gauges):
-                    raise Failure("keys have changed during the pause")
-                self.pause_left = pause.ends_at - trio.current_time()
-                if self.pause_left <= 0:
+                    for meter, last in zip(self._meters, await pause.offsets(), strict=True):
+                        await until("the stream has ended", partial(meter.importer.has, last), inf)
+                    if any(meter.importer.has_changes for meter in self._meters):
+                        raise Failure("keys have changed during the pause")
+                    if not self._rehearses:
+                        await pause.close()
+                self.paused_for = seconds - (pause.ends_at - trio.current_time())
+                if self.paused_for >= seconds:
                     raise trio.TooSlowError
                 self.warnings += pause.warnings
-                self.held = pause.is_complete = True
+                self.held, pause.is_complete = True, not self._rehearses
+                self.closed = pause.places if pause.is_complete else []
         except trio.TooSlowError:
             raise Failure("the last writes took too long to arrive") from None

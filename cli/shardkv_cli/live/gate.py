@@ -1,7 +1,5 @@
 """The one way from an import to the keys of its target. It sends no change to a key that somebody else has written."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Mapping, Sequence
 from itertools import compress
@@ -9,20 +7,18 @@ from typing import Final
 
 from shardkv.errors import ReplyError
 
-from ..exits import Failure
 from .bulk import read_names, read_times
 from .changes import Name, by_database
 from .imported_keys import State
 from .permit import Permit
+from .read_limit import KEYS_MAX
 from .reading import GONE
-from .servers import Answer, RequestBatch, Servers, answer_of, is_sound
+from .servers import CONNECTION_LOST, Answer, RequestBatch, Servers, answer_of, is_sound
 
 #: The answer to a batch that was not sent, because it would have changed what somebody else has written.
 OWN_DATA: Final[Answer] = [ReplyError("ERR somebody else has written this key on the target")]
 #: So many of the keys that were changed last are remembered. A restart or a failover of the target can lose changes.
 RECENT_MAX: Final = 100_000
-#: So many values are read at once.
-READ_MAX: Final = 2000
 
 
 class Gate:
@@ -33,16 +29,16 @@ class Gate:
         self._permit = permit
         self.recent: OrderedDict[Name, None] = OrderedDict()  #: without the keys of a snapshot
 
-    async def send(self, parcels: Sequence[RequestBatch]) -> list[Answer]:
+    async def send(self, batches: Sequence[RequestBatch]) -> list[Answer]:
         """Send changes, and answer with OWN_DATA for those whose keys are not as the import has left them."""
         imported, lost = self._permit.imported, self._servers.lost_connections
-        names = {name: None for parcel in parcels for name in parcel.names}
+        names = {name: None for batch in batches for name in batch.names}
         refused = await self._refusals(by_database(names))
         if self._servers.lost_connections != lost:  # Another server may answer next.
-            return [next(answer for answer in refused.values() if isinstance(answer, Failure))] * len(parcels)
-        answers = [next((refused[name] for name in each.names if name in refused), None) for each in parcels]
-        allowed = [parcel for parcel, answer in zip(parcels, answers, strict=True) if answer is None]
-        changed = [name for parcel in allowed for name in parcel.names]
+            return [CONNECTION_LOST] * len(batches)
+        answers = [next((refused[name] for name in each.names if name in refused), None) for each in batches]
+        allowed = [batch for batch, answer in zip(batches, answers, strict=True) if answer is None]
+        changed = [name for batch in allowed for name in batch.names]
         imported.claim(changed)
         self._remember(changed)
         replies = iter(await self._servers.send(allowed))
@@ -58,7 +54,7 @@ class Gate:
             suspects = [key for key, time in zip(keys, times, strict=True) if time != GONE]
         refusals = await self._refusals({database: suspects})
         if self._servers.lost_connections != lost:  # Another server may answer next.
-            return dict.fromkeys(keys, Failure("the connection was lost"))
+            return dict.fromkeys(keys, CONNECTION_LOST)
         if failed := {key: answer for (_, key), answer in refusals.items()}:
             allowed = [key not in failed for key in keys]
             keys, requests = list(compress(keys, allowed)), list(compress(requests, allowed))
@@ -75,8 +71,8 @@ class Gate:
             if state is not State.CHANGING
         ]
         refused: dict[Name, Answer] = {}
-        for first in range(0, len(names), READ_MAX):
-            found = await read_names(self._servers, some := names[first : first + READ_MAX])
+        for first in range(0, len(names), KEYS_MAX):
+            found = await read_names(self._servers, some := names[first : first + KEYS_MAX])
             for at, name in enumerate(some):
                 if (there := found.value(at)) is None and not is_sound(answer := found.answer(at)):
                     refused[name] = answer

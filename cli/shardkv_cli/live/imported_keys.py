@@ -2,20 +2,17 @@
 
 The file is a header followed by entries, each of a name's hash, a ``State`` and a mark (``marks``). A later entry for a
 name replaces the earlier ones. A run reads the file once, into an ``entry_table``, and from then on only writes it.
-The entries of 0.11.0 have one size and no frame, and those of 0.9.0 and 0.10.0 have only the hash.
 """
-
-from __future__ import annotations
 
 import os
 from collections import OrderedDict
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from enum import IntEnum
 from itertools import accumulate, compress
 from pathlib import Path
 from tempfile import gettempdir
-from typing import IO, Final
+from typing import Final
 
 from shardkv_node.disk.durable_files import TempFile
 from shardkv_node.platforms import sync
@@ -24,13 +21,11 @@ from ..exits import Failure
 from .changes import Name
 from .entry_kernels_pure import HASH_BYTES, entries_in
 from .entry_table import EntryTable, kernels
-from .marks import NO_LONG_MARK, fits, has_payload, mark_of
+from .marks import fits, has_payload, mark_of
+from .position import START_ANEW, of_older_release
 from .reading import Value
 
 _HEADER: Final = b"shardkv import 3"
-_HEADER_OF_0_11: Final = b"shardkv import 2"
-#: Before 0.12.0 the hashes were longer. Today's are their first bytes.
-_OLD_HASH_BYTES: Final = 16
 _CHUNK: Final = 1 << 20
 _ENTRY_BYTES_MAX: Final = 257
 #: How many deleted keys are remembered, because a restart or a failover of the target can bring them back.
@@ -44,17 +39,12 @@ class State(IntEnum):
     WRITTEN = 1  #: it has left the marked value there
     CHANGING = 2  #: it has sent a change since, and has not read the result yet
     DELETED = 3  #: it has deleted the marked value
-    NAMED = 4  #: a version before 0.11.0 has written the key, and has not recorded the value
+    NAMED = 4  #: it has written the key, but a record that 0.12.0 has converted lacks the value
     RELEASED = 5  #: an import that has ended wrote the key, which belongs to the target's clients now
 
 
 _STATES: Final = tuple(State)
-_UNKNOWN, _WRITTEN, _CHANGING, _DELETED, _NAMED, _RELEASED = (bytes((state,)) for state in State)
-
-
-def record_path(position: Path) -> Path:
-    """The file beside a position file that has the record."""
-    return position.with_name(f"{position.name}.keys")
+_UNKNOWN, _WRITTEN, _CHANGING, _DELETED, _, _RELEASED = (bytes((state,)) for state in State)
 
 
 def _hashes(names: Iterable[Name]) -> list[bytes]:
@@ -76,6 +66,7 @@ class ImportedKeys:
     def __init__(self, path: Path, *, takes_back: bool = False) -> None:
         self._path = path
         self._takes_back = takes_back
+        self.before_saving: Callable[[], None] = lambda: None  #: called once, before the file first changes
         self.is_saved = False  #: changes go to the file
         self._table = EntryTable()  #: the state and the mark, by hash
         self._deleted: OrderedDict[bytes, None] = OrderedDict()  #: the oldest first; other deleted keys are unknown
@@ -84,11 +75,6 @@ class ImportedKeys:
         self._has_released = False  #: some keys may be released
         self._needed = 0  #: about how many bytes the file would have without the entries that were replaced
         self._saved = 0  #: the bytes that it has
-        #: Records before 0.11.0 have no values. They are rebuilt while the target is examined, and saved afterwards.
-        self.has_values = False
-        #: Versions before 0.9.0 kept no record at all, and 0.9.0 kept none for a target that was empty.
-        self.has_names = False
-        self.has_definitions = True  #: records before 0.10.0 lack function libraries and search indexes
 
     def close(self) -> None:
         """Delete the temporary files."""
@@ -114,37 +100,24 @@ class ImportedKeys:
 
     # ---- the beginning of a run
 
-    def load(self, uncompared: Collection[str] = ()) -> None:
-        """Read the record of the earlier runs, if there is one. ``uncompared``: the hashes of the keys that 0.10.0 has
-        listed in its position file as changed."""
+    def load(self) -> None:
+        """Read the record of the earlier runs, if there is one."""
         if not self._path.exists():
             return
         with self._disk_errors(), self._path.open("rb") as file:
-            header = file.read(len(_HEADER))
-            self.has_names, self.has_values = True, header in (_HEADER, _HEADER_OF_0_11)
-            file.seek(len(_HEADER) * self.has_values)
+            if file.read(len(_HEADER)) != _HEADER:
+                raise of_older_release(self._path)
             rest = b""
             try:
-                while chunk := file.read(_CHUNK) if header == _HEADER else self._converted(file, uncompared):
+                while chunk := file.read(_CHUNK):
                     rest = self._load_entries(rest + chunk)
                 if len(rest.rstrip(b"\0")) > _ENTRY_BYTES_MAX:  # A crash may have left a part of one, or zeros.
                     raise ValueError
             except ValueError:
-                raise Failure(f"{self._path} is damaged; delete it, or name another file with --position") from None
+                raise Failure(f"{self._path} is damaged. {START_ANEW}") from None
         with _temporary_errors():
             self._table.merge()
         self._seen = EntryTable()
-
-    def _converted(self, file: IO[bytes], uncompared: Collection[str]) -> bytes:
-        """The next entries of a file before 0.12.0."""
-        size = _OLD_HASH_BYTES + (1 + len(NO_LONG_MARK)) * self.has_values
-        chunk = file.read(_CHUNK // size * size)
-        entries = [chunk[at : at + size] for at in range(0, len(chunk) - size + 1, size)]
-        if self.has_values:
-            contents = [entry[_OLD_HASH_BYTES:].removesuffix(NO_LONG_MARK) for entry in entries]
-        else:
-            contents = [_CHANGING if entry.hex() in uncompared else _NAMED for entry in entries]
-        return kernels.framed_entries([entry[:HASH_BYTES] for entry in entries], contents)
 
     def _load_entries(self, data: bytes) -> bytes:
         """Returns the bytes after the last whole entry. Raises ValueError."""
@@ -167,6 +140,7 @@ class ImportedKeys:
     def complete(self) -> None:
         """Save the record, and all its later changes. Call this once the import may write."""
         if not self.is_saved:
+            self.before_saving()
             self.is_saved = True
             self._rewrite()
 
@@ -320,7 +294,6 @@ class ImportedKeys:
         self._table, self._seen = table, None if is_empty else EntryTable()
         self._deleted.clear()
         self._last = None
-        self.has_names = self.has_values = True
         if self.is_saved:
             self._rewrite()
 
@@ -335,7 +308,6 @@ class ImportedKeys:
             file.sync()
             self._saved = self._needed = os.fstat(file.descriptor).st_size
             file.replace(self._path)
-        self.has_names = self.has_values = True
 
     @contextmanager
     def _disk_errors(self) -> Iterator[None]:

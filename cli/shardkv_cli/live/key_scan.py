@@ -5,8 +5,6 @@ names are summed up in groups on both sides. If sums differ, the target is scann
 the keys of those groups.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Awaitable, Callable
 from typing import Final
@@ -18,8 +16,8 @@ from .primary import Primary
 from .rounds import Rounds
 from .target import Target
 
-#: Compares keys of a database, and returns those that are not equal.
-Sift = Callable[[int, list[bytes]], Awaitable[list[Name]]]
+#: Compares the first keys of a database. Returns their number, and those that are not equal.
+Sift = Callable[[int, list[bytes]], Awaitable[tuple[int, list[Name]]]]
 
 _GROUPS: Final = 1 << 14
 
@@ -48,12 +46,13 @@ class KeyScan:
         """Scan no more keys."""
         self._places.clear()
 
-    async def step(self, rounds: Rounds, sift: Sift, count: int) -> None:
-        """Scan the next few keys, or sift so many, and add those that may differ to the running round. After
+    async def step(self, rounds: Rounds, sift: Sift) -> None:
+        """Scan the next few keys, or sift a few, and add those that may differ to the running round. After
         SourceChanged it can be called again. Raises Failure."""
         database, keys = self._page
         if keys:
-            rounds.add(await sift(database, keys[:count]))
+            count, unequal = await sift(database, keys)
+            rounds.add(unequal)
             del keys[:count]
             return
         place = self._places[0]

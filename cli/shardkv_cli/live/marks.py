@@ -4,8 +4,6 @@ The mark of a plain value (see ``plain_content_pure``) is short: a digest of its
 one. Compiled code makes that without decoding the value. Any other value is decoded once, for a long mark.
 """
 
-from __future__ import annotations
-
 from hashlib import blake2b
 from math import inf
 from struct import Struct
@@ -38,12 +36,10 @@ if TYPE_CHECKING:
 
 #: A long mark has three digests: of the payload, which usually saves decoding it; of the content, however it is packed;
 #: and of the content without the fields or members that expire. Then follow the Unix times in milliseconds at which the
-#: first of those expires, and at which the whole key is gone. 0.11.0 made such marks of plain values too.
+#: first of those expires, and at which the whole key is gone. A stored one may be of a plain value, from 0.11.0.
 _LONG: Final = Struct("<8s8s8sQQ")
 _DIGEST_BYTES: Final = 8
 _NEVER: Final = 2**64 - 1
-#: What the records of 0.11.0 have for a value that is not known.
-NO_LONG_MARK: Final = _LONG.pack(b"", b"", b"", _NEVER, _NEVER)
 #: The marks of so many decoded values are remembered. That covers a batch of both sides.
 _REMEMBERED_MAX: Final = 10_000
 
@@ -93,7 +89,7 @@ def fits(mark: bytes, value: Value | None, time: float) -> bool:
 
 
 def _fits_0_11(whole: bytes, value: Value) -> bool:
-    """That version made the digest of a stream from a list of all its entries."""
+    """A record may still have marks of 0.11.0, which made the digest of a stream from a list of all its entries."""
     held = _held(value)
     if not isinstance(held, StreamValue):
         return False

@@ -3,9 +3,11 @@
 The primaries are paused first. The other nodes follow when the last writes have been compared, because a paused replica
 applies no writes, and a primary may wait for it before it answers. Then each node must still have its role. A node that
 is promoted afterwards stays paused.
-"""
 
-from __future__ import annotations
+Until then the pause has a time limit, so that the source serves again if the import is killed. A cutover that has
+succeeded *closes* the source: its pause lasts until CLIENT UNPAUSE, because any later write there would be lost. That
+needs no CONFIG, which managed servers lack.
+"""
 
 import re
 from collections.abc import AsyncIterator, Mapping
@@ -20,6 +22,7 @@ from ..access import Access
 from ..address import Address
 from ..client import Client, Refused, all_or_first_failure, connect, each
 from ..exits import Failure
+from ..render import show
 from ..survey.asking import read_view
 from ..survey.view import parse_info
 from ..waiting import until
@@ -27,8 +30,10 @@ from .position import Ranges
 from .reading import place_in
 from .source import refuse_watched
 
-#: The timeout for reaching a replica, and for ending a pause. Otherwise the pause ends by itself.
+#: The timeout for reaching a replica, and for ending a pause.
 BRIEF_SECONDS: Final = 5.0
+#: The pause of a closed source, since CLIENT PAUSE needs a time. This is twenty years.
+CLOSED_SECONDS: Final = 20 * 365 * 86400.0
 _REPLICA: Final = re.compile(r"^slave\d+:ip=([^,]+),port=([1-9]\d*)", re.MULTILINE)  # an import announces port 0
 
 
@@ -44,6 +49,12 @@ class Pause:
         self._primaries: dict[Client, Ranges] = {}
         self._others: dict[Client, bool] = {}  #: with whether the cutover fails unless the node is paused
         self._paused: list[Client] = []
+        self._is_closing = False
+
+    @property
+    def places(self) -> list[Address]:
+        """The nodes that were asked to pause, the primaries last."""
+        return [client.address for client in reversed(self._paused)]
 
     async def connect(self, primaries: Mapping[Address, Ranges]) -> None:
         """Connect to these primaries, each given with its slots, and to all nodes that could replace them."""
@@ -105,19 +116,30 @@ class Pause:
 
     async def extend(self) -> None:
         """Pause the other nodes until the same time, and make sure that none of them has taken over."""
+        await self._pause_others()
+        all_or_first_failure(await each([*self._others, *self._primaries], self._confirm_role))
+
+    async def close(self) -> None:
+        """Keep all nodes paused until somebody ends that."""
+        self._is_closing = True
+        all_or_first_failure(await each(list(self._primaries), self._pause))
+        await self._pause_others()
+
+    async def _pause_others(self) -> None:
         others = list(self._others)
         for client, result in zip(others, await each(others, self._pause), strict=True):
             if isinstance(result, Failure):
                 self._not_paused(result, is_needed=self._others.pop(client))
-        all_or_first_failure(await each([*self._others, *self._primaries], self._confirm_role))
 
     async def offsets(self) -> list[int]:
         """The replication offset of each primary."""
         return [place_in(await client.ask("INFO", "replication"), client.address)[1] for client in self._primaries]
 
     async def _pause(self, client: Client) -> None:
-        self._paused.append(client)
-        await client.ask("CLIENT", "PAUSE", max(1, ceil((self.ends_at - trio.current_time()) * 1000)), "WRITE")
+        if client not in self._paused:
+            self._paused.append(client)
+        seconds = CLOSED_SECONDS if self._is_closing else self.ends_at - trio.current_time()
+        await client.ask("CLIENT", "PAUSE", max(1, ceil(seconds * 1000)), "WRITE")
 
     async def _confirm_role(self, client: Client) -> None:
         if any(self._primaries.values()):
@@ -133,12 +155,20 @@ class Pause:
     async def cancel(self) -> None:
         """End the pause, even during cancellation. That takes new connections: the old ones may await replies."""
 
-        async def unpause(paused: Client) -> None:
-            async with connect(paused.address, self._access) as client:
-                await client.call("CLIENT", "UNPAUSE")
+        left = self.places
+
+        async def unpause(place: Address) -> None:
+            async with connect(place, self._access) as client:
+                await client.ask("CLIENT", "UNPAUSE")
+            left.remove(place)
 
         with trio.CancelScope(shield=True, deadline=trio.current_time() + BRIEF_SECONDS):
-            await each(self._paused, unpause)
+            await each(self.places, unpause)
+        if left:
+            until_when = (
+                "until you send CLIENT UNPAUSE there" if self._is_closing else "until the time of the pause is up"
+            )
+            show(f"Warning: {', '.join(map(str, left))} may stay paused {until_when}.", err=True)
 
 
 async def _freeze(node: Client) -> bool:

@@ -6,8 +6,6 @@
    cutover has released its key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 from enum import Enum, auto
@@ -52,7 +50,7 @@ class Permit:
     adopted: set[Name] = field(default_factory=set)
     warnings: set[str] = field(default_factory=set)
     #: All shards write the same function libraries and search indexes, so they take turns.
-    defining: trio.Lock = field(default_factory=trio.Lock)
+    keyless_lock: trio.Lock = field(default_factory=trio.Lock)
 
     def verdict(self, name: Name, value: Value | None, there: Value | None) -> Verdict:
         """The rule, for a name under which the source has ``value`` and the target has ``there``."""
@@ -76,17 +74,16 @@ class Permit:
 
     def should_exist(self, name: Name) -> bool:
         """Whether an import has written this name, or may have."""
-        return not self.imported.has_names or self.imported.state(name) not in (State.UNKNOWN, State.DELETED)
+        return self.imported.state(name) not in (State.UNKNOWN, State.DELETED)
 
     def may_conflict(self, name: Name, there: Value | None) -> bool:
         """Whether the source's value under this name can stop a copy."""
-        return there is not None or not self.imported.has_names or self.imported.state(name) is not State.UNKNOWN
+        return there is not None or self.imported.state(name) is not State.UNKNOWN
 
     def may_conflict_among(self, database: int, keys: list[bytes], payloads: list[object]) -> list[int]:
         """The same for many keys, of which the target has those with a payload. Returns their indexes."""
         pairs = enumerate(zip(payloads, self.imported.states(database, keys), strict=True))
-        has_names = self.imported.has_names
-        return [at for at, (there, state) in pairs if there is not None or not has_names or state is not State.UNKNOWN]
+        return [at for at, (there, state) in pairs if there is not None or state is not State.UNKNOWN]
 
     def has_created(self, index: Name) -> bool:
         """Whether a search index that the target has is the import's. Indexes are not compared."""

@@ -1,13 +1,10 @@
 """Plans a live import, without changing anything."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from time import time
 
 from shardkv.errors import ReplyError
 
@@ -16,21 +13,31 @@ from ..address import Address
 from ..client import connect
 from ..exits import Failure, Unchanged
 from ..survey.view import parse_info
-from .imported_keys import record_path
-from .position import Position, ended_path, read_any_position, read_position, usual_path
+from .position import (
+    START_ANEW,
+    Position,
+    ended_path,
+    of_older_release,
+    read_any_position,
+    read_position,
+    record_path,
+    usual_path,
+)
 from .servers import Servers, ids_of, keys_by_database, reach
-from .source import Source, examine
+from .source import Source, inspect_source
 
 
 @dataclass(frozen=True, slots=True)
 class ImportPlan:
-    """``there``: how many keys the target has. ``continues``: an earlier run from the same source has written to it."""
+    """``there``: how many keys the target has. ``continues``: an earlier run from the same source has written to it.
+    ``displaces``: the position file or its record belongs to another import."""
 
     source: Source
     target: Servers
     position: Position
     there: int
     continues: bool = False
+    displaces: bool = False
 
     @property
     def resumed(self) -> bool:
@@ -45,18 +52,16 @@ class ImportPlan:
 
 @dataclass(slots=True)
 class _Contents:
-    """What the target has. ``runs``: run ids of its primaries. ``ids``: see ``ids_of``. ``uptime``: the seconds for
-    which one of them has run at least."""
+    """What the target has. ``runs``: run ids of its primaries. ``ids``: see ``ids_of``."""
 
     keys: int = 0
     runs: frozenset[str] = frozenset()
     ids: frozenset[str] = frozenset()
-    uptime: int = 0
 
 
 async def plan_import(source: Address, outside: Access, to: Address, access: Access, path: Path) -> ImportPlan:
     """Inspect both sides and an earlier run's position in ``path``. Raises Failure if the import is not possible."""
-    seen = await examine(source, outside)
+    seen = await inspect_source(source, outside)
     target = await reach(to, access)
     there = await _contents(target, access, max(seen.keys, default=0))
     if there.runs & seen.runs:
@@ -65,27 +70,26 @@ async def plan_import(source: Address, outside: Access, to: Address, access: Acc
     ids = tuple(sorted(there.ids))
     if earlier is None or not _is_from(earlier, source, seen):
         position = Position(str(source), str(to), False, (), ids, tuple(sorted(seen.runs)))
-        return ImportPlan(seen, target, position, there.keys)
-    position = dataclasses.replace(
-        earlier,
-        parts=earlier.parts if _fits(earlier, seen) else (),
-        servers=earlier.servers or (ids if _has_run_since(path, there) else ()),
-        sources=earlier.sources or tuple(part.history for part in earlier.parts),
-    )
+        owner = read_position(_owner_file(path), to, target.members, there.runs)
+        displaces = _has_files(path) and (owner is None or not _is_from(owner, source, seen))
+        return ImportPlan(seen, target, position, there.keys, displaces=displaces)
+    _require_record(earlier, path)
+    position = dataclasses.replace(earlier, parts=earlier.parts if _fits(earlier, seen) else ())
     return ImportPlan(seen, target, position, there.keys, continues=True)
 
 
-def _has_run_since(path: Path, there: _Contents) -> bool:
-    """Position files before 0.10.0 have no ids. The target is the same if it was running when the file was saved."""
-    with suppress(OSError):
-        return there.uptime > abs(time() - path.stat().st_mtime)
-    return False
+def _require_record(earlier: Position, path: Path) -> None:
+    """Raises Failure unless the position in this file has a record of keys that can be read."""
+    if not earlier.has_short_hashes:
+        raise of_older_release(path)
+    if not os.path.exists(record := record_path(path)):
+        raise Unchanged(f"{record} is missing, which records the imported keys", f"Put it back. {START_ANEW}")
 
 
 async def usual_positions(source: Address, outside: Access, to: Address, access: Access) -> list[Path]:
     """The default position file. An earlier run may have named other nodes. For a new import the plain name comes first
     if it is free, and is followed by the one to use if another source is just taking it. Raises Failure."""
-    seen, target = await examine(source, outside), await reach(to, access)
+    seen, target = await inspect_source(source, outside), await reach(to, access)
     runs, plain = (await _contents(target, access, 0)).runs, usual_path(to)
     is_free = read_any_position(_owner_file(plain)) is None
     others = {path.with_suffix("") for path in plain.parent.glob("import-*.json.keys")}
@@ -97,6 +101,10 @@ async def usual_positions(source: Address, outside: Access, to: Address, access:
             if earlier is not None and _is_from(earlier, source, seen):
                 return [path]
     return [*[plain] * is_free, usual_path(to, source)]
+
+
+def _has_files(path: Path) -> bool:
+    return os.path.exists(_owner_file(path))
 
 
 def _owner_file(path: Path) -> Path:
@@ -126,7 +134,6 @@ async def _contents(target: Servers, access: Access, highest: int) -> _Contents:
             facts = parse_info(text)
             found.runs |= {facts.get("run_id", "")}
             found.ids |= ids_of(text, await client.text("CLUSTER", "NODES") if target.clustered else "")
-            found.uptime = max(found.uptime, int(facts.get("uptime_in_seconds", "0")) - 1)  # It is rounded.
             found.keys += sum(keys_by_database(text).values())
             if highest and isinstance(await client.call("SELECT", highest), ReplyError):
                 raise Unchanged(
@@ -136,4 +143,10 @@ async def _contents(target: Servers, access: Access, highest: int) -> _Contents:
     return found
 
 
-Plan = ImportPlan  #: its name before 0.5.0 (9e05262b)
+async def endpoint_of(target: Servers) -> Address | None:
+    """Return the endpoint port of the node that names a cluster, if it has one. Raises Failure."""
+    if not target.clustered:
+        return None
+    async with connect(target.address, target.access) as client:
+        port = int(parse_info(await client.text("INFO", "cluster")).get("endpoint_port", "0"))
+    return Address(target.address.host, port) if port else None

@@ -1,19 +1,25 @@
 """The position file, from which an interrupted import resumes."""
 
-from __future__ import annotations
-
 import json
-import os
+import shutil
+import time
 from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass
+from itertools import count
 from pathlib import Path
+from typing import Final
 
-from shardkv_node.disk.durable_files import FileLock, write_atomically
+from shardkv_node.disk.durable_files import FileLock, sync_folder, write_atomically
+from shardkv_node.platforms import sync
 
 from ..address import Address
-from ..exits import Failure
+from ..exits import Failure, Unchanged
+from ..state_folder import state_folder
 
 Ranges = tuple[tuple[int, int], ...]
+
+#: Without its files, an import would bring back the keys that clients have deleted on a target that is in use.
+START_ANEW: Final = "To import from scratch, empty the target and name another file with --position"
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,8 +35,7 @@ class Part:
 @dataclass(frozen=True, slots=True)
 class Position:
     """``followed``: the target has been in sync before, so clients may have switched to it. ``servers`` and
-    ``sources``: the ids by which the import knows the target and the source, since 0.10.0 and 0.11.0. ``uncompared``:
-    only 0.10.0 has listed the hashes of the keys that the stream had changed since their last comparison."""
+    ``sources``: the ids by which the import knows the target and the source."""
 
     source: str
     target: str
@@ -38,10 +43,7 @@ class Position:
     parts: tuple[Part, ...]
     servers: tuple[str, ...] = ()
     sources: tuple[str, ...] = ()
-    uncompared: tuple[str, ...] = ()
-    records_definitions: bool = True  #: versions before 0.10.0 recorded no function libraries and search indexes
-    #: Versions before 0.12.0 would misread the record of keys. They refuse a position with this field instead.
-    has_short_hashes: bool = True
+    has_short_hashes: bool = True  #: the record of keys has today's format; see ``of_older_release``
 
     def part(self, slots: Ranges) -> Part | None:
         """The part for the primary with these slots."""
@@ -51,17 +53,38 @@ class Position:
 def usual_path(target: Address, source: Address | None = None) -> Path:
     """The default position file for an import into ``target``. The name with a ``source`` is for further sources.
     Raises Failure."""
-    home = os.environ.get("XDG_STATE_HOME") or "~/.local/state"
     name = "-from-".join(str(place).replace(":", "-").strip("[]") for place in (target, source) if place)
     try:
-        return Path(home, "shardkv", f"import-{name}.json").expanduser()
-    except RuntimeError:  # a user without a passwd entry, as in some containers
+        return state_folder() / f"import-{name}.json"
+    except RuntimeError:
         raise Failure("there is no home directory for the position: name a file with --position") from None
 
 
 def ended_path(path: Path) -> Path:
     """Where a cutover moves a position file. There it only tells whose keys the record has."""
     return path.with_name(f"{path.name}.done")
+
+
+def record_path(position: Path) -> Path:
+    """The file beside a position file that has the record of the imported keys."""
+    return position.with_name(f"{position.name}.keys")
+
+
+def keep_position(path: Path) -> Path:
+    """Copy the files of an import to another name, and return that of the position file. Raises Failure."""
+    stem = f"{path}.kept-{time.strftime('%Y-%m-%d-%H%M%S')}"
+    kept = next(
+        each for number in count() if not record_path(each := Path(stem + f"-{number}" * bool(number))).exists()
+    )
+    try:
+        for name_of in (record_path, ended_path, Path):
+            if name_of(path).exists():
+                with open(shutil.copy2(name_of(path), name_of(kept)), "rb") as copy:
+                    sync(copy.fileno())
+        sync_folder(path.parent)
+    except OSError as error:
+        raise _no_place(kept, error) from None
+    return kept
 
 
 def end_position(path: Path) -> None:
@@ -91,23 +114,29 @@ def read_any_position(path: Path) -> Position | None:
         document = json.loads(path.read_bytes())
         parts = [
             Part(_ranges(part["slots"]), str(part["history"]), int(part["offset"]), int(part["database"]))
-            for part in document.pop("parts")
+            for part in document["parts"]
         ]
-        document.setdefault("records_definitions", "servers" in document)
-        servers, sources, uncompared = (
-            tuple(map(str, document.pop(name, ()))) for name in ("servers", "sources", "uncompared")
+        servers, sources = (tuple(map(str, document.get(name, ()))) for name in ("servers", "sources"))
+        ends = str(document["source"]), str(document["target"])
+        return Position(
+            *ends, bool(document["followed"]), tuple(parts), servers, sources, "has_short_hashes" in document
         )
-        document.pop("alone", None)  # Versions before 0.11.0 noted whether the target was empty.
-        document.pop("reached", None)  # 0.11.0 noted the last imported write of each shard.
-        return Position(**document, parts=tuple(parts), servers=servers, sources=sources, uncompared=uncompared)
     except FileNotFoundError:
         return None
     except OSError as error:
         raise Failure(f"{path}: {error.strerror}") from None
-    except (ValueError, TypeError, KeyError, AttributeError):
-        raise Failure(
-            f"{path} is not the position of an import; delete it, or name another file with --position"
-        ) from None
+    except ValueError, TypeError, KeyError, AttributeError:
+        raise Failure(f"{path} is not the position of an import. {START_ANEW}") from None
+
+
+def of_older_release(path: Path) -> Failure:
+    """The refusal of a position or a record in a format that is no longer read."""
+    return Unchanged(
+        f"{path} belongs to an import of a release before 0.12.0",
+        "Keep its files, because they tell which keys clients have deleted on the target. If that import is under way, "
+        f"run it once with 0.12.0, which converts them. If the application has moved to the target, do not import "
+        f"again. {START_ANEW}",
+    )
 
 
 def _no_place(path: Path, error: OSError) -> Failure:

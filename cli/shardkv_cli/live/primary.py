@@ -1,7 +1,5 @@
 """Reads keys from a source primary, following failovers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Final, NoReturn
 
@@ -13,7 +11,7 @@ from ..access import Access
 from ..client import Reply
 from ..exits import Failure
 from ..survey.view import parse_nodes
-from .bulk import Readings, read_keys, read_times
+from .bulk import Readings, first_batch, note_payloads, read_keys, read_times
 from .changes import Name, Step, by_database
 from .feed import PATIENCE, PAUSE, Feed
 from .patience import Patience
@@ -35,6 +33,11 @@ from .source import owner_in
 
 _INFO: Final[Step] = (0, [b"INFO", b"replication"])
 _NODES: Final[Step] = (0, [b"CLUSTER", b"NODES"])
+#: The requests for so many keys usually arrive in one packet, and then a server runs them without a gap.
+_IN_ONE_PACKET: Final = 8
+
+#: Keys, each with its value and with a replication offset at or before its reading.
+type Read = dict[Name, tuple[Value | None, int]]
 
 
 class SourceChanged(Exception):
@@ -51,6 +54,7 @@ class Primary:
         self._access = access
         self._server: Servers | None = None
         self._patience = Patience(PATIENCE)
+        self._queues_reads = True  #: Redis 7.0 and 7.2 queue nothing after MULTI while they are full
 
     def owns(self, name: Name) -> bool:
         """A primary also has keys of other slots while it imports them, or until it has deleted them."""
@@ -110,29 +114,49 @@ class Primary:
             await self._sound(answer_of(times))
         return [key for key, time in zip(keys, times, strict=True) if time == GONE] if GONE in times else []
 
+    async def batch_size(self, database: int) -> int:
+        """How many keys of a database are worth reading next."""
+        return (await self._found()).read_limit.count(database)
+
     async def read_many(self, database: int, keys: list[bytes], requests: list[bytes]) -> tuple[Readings, int]:
         """The values of keys, and an offset after them. ``requests``: see ``read_keys``."""
         return await read_keys(await self._found(), database, keys, requests), await self.offset()
 
-    async def read(self, names: Sequence[Name]) -> dict[Name, tuple[Value | None, int]]:
-        """The values of keys, each with an offset. A value is valid unless its key has changed between that offset and
-        the highest one. The first key has the highest, so that a caller makes progress however often keys change."""
-        if not names:
-            return {}
+    async def read(self, names: Sequence[Name]) -> tuple[Read, int]:
+        """The values of the first of these keys, as many as may be read at once, and an offset after them. A value is
+        valid unless its key has changed between its own offset and that one. No other client runs between the first
+        key and that offset, so that a caller makes progress however often keys change."""
+        server = await self._found()
+        names = await first_batch(server, names)
+        answers = await self._send_reads(server, groups := self._early_and_last(names))
+        if self._queues_reads and error_in(answers[-1]).startswith("OOM"):
+            self._queues_reads = False
+            answers = await self._send_reads(server, groups := self._early_and_last(names))
+        found: Read = {}
+        for group, answer in zip(groups, answers, strict=True):
+            before, *replies, after = await self._sound(answer)
+            offset = await self._offset_in(before)
+            found.update((name, (value, offset)) for name, value in values_in(replies, group).items())
+            note_payloads(server, group, replies[::2])
+        return found, await self._offset_in(after)
+
+    def _early_and_last(self, names: Sequence[Name]) -> list[Sequence[Name]]:
+        """One or two groups of these keys. The last has the first key, and can be read at one moment."""
+        if not self._queues_reads:
+            return list(filter(None, (names[_IN_ONE_PACKET:], names[:_IN_ONE_PACKET])))
         slot = key_slot(names[0][1])
         early: list[Name] = []  # A transaction cannot read the keys of several slots.
         last: list[Name] = []
         for name in names:
             (last if self.scope is None or key_slot(name[1]) == slot else early).append(name)
-        groups = [early, last] if early else [last]
-        parcels = [RequestBatch(None, [_INFO, *steps_for(group)], together=group is last) for group in groups]
-        found: dict[Name, tuple[Value | None, int]] = {}
-        server = await self._found()
-        for group, answer in zip(groups, await server.send(parcels), strict=True):
-            info, *replies = await self._sound(answer)
-            offset = await self._offset_in(info)
-            found.update((name, (value, offset)) for name, value in values_in(replies, group).items())
-        return found
+        return [early, last] if early else [last]
+
+    async def _send_reads(self, server: Servers, groups: list[Sequence[Name]]) -> list[Answer]:
+        batches = [RequestBatch(None, [_INFO, *steps_for(group), _INFO]) for group in groups]
+        if not self._queues_reads:
+            return [answer for batch in batches for answer in await server.send([batch])]
+        batches[-1].together = True
+        return await server.send(batches)
 
     async def refuse_moved(self, deleted: Iterable[Name]) -> None:
         """Raises SlotsMoved if it has deleted one of these keys because another shard has it now. It then redirects, or
@@ -169,7 +193,7 @@ class Primary:
         assert address is not None
         if self._server is None or self._server.address != address:
             await self.aclose()
-            self._server = Servers(address, self._access, False, [address])
+            self._server = Servers(address, self._access, False, [address], is_source=True)
         return self._server
 
     async def _sound(self, answer: Answer) -> list[Reply]:

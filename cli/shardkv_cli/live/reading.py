@@ -1,10 +1,8 @@
 """Reads values with DUMP, and compares and converts the payloads."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import cache
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from shardkv.commands.server.digest import digest_value
 from shardkv.config import Config
@@ -47,7 +45,7 @@ class Value(NamedTuple):
 
 
 #: Keys, each with its value or with None if it is missing.
-Values: TypeAlias = Mapping[Name, Value | None]
+type Values = Mapping[Name, Value | None]
 
 
 def text_value(text: bytes) -> Value:
@@ -78,7 +76,7 @@ def place_in(info: Reply, server: object) -> tuple[str, int]:
     fields = parse_info(info.decode("utf-8", "replace")) if isinstance(info, bytes) else {}
     try:
         return fields["master_replid"], int(fields["master_repl_offset"])
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         raise Failure(f"{server} does not report its replication offset") from None
 
 
@@ -146,10 +144,10 @@ def decoded(payload: bytes) -> Any:
         raise Failure(f"a value of the source cannot be read: {fault}") from None
 
 
-def repacked(payload: bytes, *, valkey: bool = False) -> bytes:
+def repacked(payload: bytes, packing: Packing) -> bytes:
     """The payload in the oldest version that can hold the value. Raises Failure."""
     body = unsealed(payload)
     try:
-        return payload if body is None else dump_packed(load(*body, _CONFIG), Packing.of(_CONFIG, valkey=valkey))
+        return payload if body is None else dump_packed(load(*body, _CONFIG), packing)
     except RdbFault as fault:
         raise Failure(f"a value of the source cannot be read: {fault}") from None

@@ -1,26 +1,22 @@
 """Applies one primary's stream to the target, and keeps track of the keys for which it cannot."""
 
-from __future__ import annotations
-
 from collections import deque
 from math import inf
 from typing import Final
 
 from shardkv.keyspace.slots import key_slot
 
-from ..exits import Failure
 from .changes import Change, Cutter, Name, Place, Treatment, UnsupportedChange, deleted_by, written_by
 from .compaction_rules import Compactions
-from .defining import define
-from .definitions import deletes_unnamed_keys
 from .doubts import Doubts
 from .feed import PAUSE, Feed, Snapshot
-from .older_records import presume_changed
+from .keyless_requests import deletes_unnamed_keys
+from .libraries_and_indexes import define
 from .primary import Primary, SourceChanged
 from .reading import Value
 from .rounds import Rounds
 from .sending import agrees, batch_of
-from .servers import PORTION, PORTION_BYTES, is_temporary
+from .servers import CONNECTION_LOST, PORTION, PORTION_BYTES, is_temporary
 from .target import Target
 from .vector_updates import VectorUpdates
 
@@ -109,7 +105,6 @@ class Replay:
             for name in filter(self.primary.owns, written_by(step)):
                 self.doubts.add(name, change.begin)
                 self.rounds.changed.add(name)
-                presume_changed(self.target.permit.imported, [name])
 
     # ---- writing
 
@@ -131,12 +126,12 @@ class Replay:
                 await self.feed.more(PAUSE)
 
     async def read(self, names: list[Name]) -> dict[Name, Value | None]:
-        """Read keys from the source and advance the target to the same offset. Keys that changed meanwhile are
-        omitted."""
+        """Read the first of these keys from the source, and advance the target to the same offset. Keys that changed
+        meanwhile are omitted."""
         history = self.feed.history
-        read = await self.primary.read(names)
-        self._watched = dict.fromkeys(names, 0)
-        await self.reach(history, max(offset for _, offset in read.values()))
+        read, reached = await self.primary.read(names)
+        self._watched = dict.fromkeys(read, 0)
+        await self.reach(history, reached)
         changed, self._watched = self._watched, {}
         return {name: value for name, (value, offset) in read.items() if changed[name] <= offset}
 
@@ -179,12 +174,12 @@ class Replay:
         if not changes:
             return
         self.rounds.changed.update(await self._compactions.add_destinations(changes, self.target.servers))
-        parcels = [batch_of(change) for change in changes]
-        lost = [Failure("the connection was lost")] * len(parcels)
-        answers = lost if self.target.was_disconnected else await self.target.gate.send(parcels)
+        batches = [batch_of(change) for change in changes]
+        lost = [CONNECTION_LOST] * len(batches)
+        answers = lost if self.target.was_disconnected else await self.target.gate.send(batches)
         doubted = []
-        for change, parcel, answer in zip(changes, parcels, answers, strict=True):
-            if not agrees(parcel, answer) or any(name in self.doubts for name in change.names):
+        for change, batch, answer in zip(changes, batches, answers, strict=True):
+            if not agrees(batch, answer) or any(name in self.doubts for name in change.names):
                 self._doubt_keys_of(change)
                 doubted.append(answer)
         changes.clear()

@@ -4,8 +4,6 @@ The source may have lost writes in a restart or a failover, and then the target 
 certain whether it has, so every such value is saved.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -48,7 +46,7 @@ class SavedValues:
         self.files: list[Path] = []  #: those that this run has written
         self._position = position
         self._records: IO[bytes] | None = None
-        self._names = EntryTable()  #: an examination that starts over meets them again
+        self._names = EntryTable()  #: a conflict check that starts over meets them again
         self._examples: list[Name] = []
         self._count = 0
         self._version = opcodes.VERSION_WRITTEN

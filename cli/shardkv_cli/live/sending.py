@@ -1,7 +1,5 @@
 """Converts changes and values to requests for the target, and checks the replies."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from shardkv.keyspace.slots import key_slot
@@ -55,11 +53,11 @@ def _for_clients(words: list[bytes]) -> list[list[bytes]]:
     return [words[: option.start] + words[option.stop :], record]
 
 
-def agrees(parcel: RequestBatch, answer: Answer) -> bool:
+def agrees(batch: RequestBatch, answer: Answer) -> bool:
     """Whether the target executed the requests and had their keys."""
     if not is_sound(answer):
         return False
-    for (_, words), reply in zip(parcel.steps, answer, strict=True):
+    for (_, words), reply in zip(batch.steps, answer, strict=True):
         if words[0] == b"PTTL" and isinstance(reply, int) and reply < 0:
             return False
         if words[0].upper() == b"SET" and reply is None:  # XX, and the key has expired there already

@@ -1,17 +1,21 @@
 """A pipelining client for a single server or a cluster."""
 
-from __future__ import annotations
-
+import re
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass, field
-from typing import Any, Final, TypeAlias, TypeGuard
+from itertools import repeat
+from math import inf
+from operator import is_
+from typing import Any, Final, TypeGuard
 
 import trio
 
+from shardkv.config import Config
 from shardkv.errors import ReplyError
 from shardkv.keyspace.slots import key_slot
+from shardkv.persist.rdb.packing import Packing
 
 from ..access import Access
 from ..address import Address
@@ -22,6 +26,7 @@ from ..survey.owners import members_of, survey_owners
 from ..survey.reports import AnsweringNode, Survey, slots_of
 from ..survey.view import key_counts, parse_info, parse_nodes
 from .changes import Name, Step
+from .read_limit import ReadLimit
 
 #: Errors that a retry or another node can resolve.
 _PASSING: Final = frozenset(
@@ -30,12 +35,14 @@ _PASSING: Final = frozenset(
 #: How long a node may take to list the cluster's nodes, before another one is asked.
 VIEW_SECONDS: Final = 5.0
 SCAN_COUNT: Final = 2000
-#: Requests that are sent before their replies are read.
+#: Requests that are sent at once.
 PORTION: Final = 4000
 #: Large requests fill a portion at this many bytes. A smaller portion would wait too often for a distant server.
 PORTION_BYTES: Final = 1 << 22
 
-Answer: TypeAlias = "list[Reply] | Failure"
+type Answer = list[Reply] | Failure
+#: The answer to a request that was not sent, because another server may answer on a new connection.
+CONNECTION_LOST: Final = Failure("the connection was lost")
 
 
 @dataclass(slots=True)
@@ -108,6 +115,14 @@ class _Line:
     databases: set[int] = field(default_factory=lambda: {0})
 
 
+async def spare_idle_times(source: Client) -> None:
+    """Keep a connection's reads from changing which keys a server evicts. Redis 7.0 cannot do that. A node serves
+    such a connection without its fast path, so it is asked only if it evicts by use. Raises Failure."""
+    facts = parse_info(text_of(await source.call("INFO")))
+    if "shardkv_version" not in facts or facts.get("maxmemory_policy", "").endswith(("lru", "lfu")):
+        await source.call("CLIENT", "NO-TOUCH", "ON")
+
+
 async def _select(line: _Line, database: int) -> None:
     """Raises Failure."""
     if isinstance(reply := await line.client.call("SELECT", database), ReplyError):
@@ -128,27 +143,31 @@ class Servers:
     clustered: bool
     places: list[Address]  #: its primaries with slots
     owners: dict[int, Address] = field(default_factory=dict)  #: by slot
-    valkey: bool = field(default=False, kw_only=True)  #: it stores hashes with field expiry in Valkey's format
+    packing: Packing = field(default=Packing.of(Config()), kw_only=True)  #: the form of the values that it reads
     members: list[Address] = field(default_factory=list, kw_only=True)  #: all nodes of a cluster
     lost_connections: int = field(default=0, kw_only=True)  #: another server may answer after each
+    is_source: bool = field(default=False, kw_only=True)  #: reading a key there must not count as a use of it
+    read_limit: ReadLimit = field(default_factory=ReadLimit, init=False)
+    memory_asked_at: float = field(default=-inf, init=False)  #: on trio's clock
+    tells_sizes: bool = field(default=True, init=False)  #: it has not refused MEMORY USAGE
     _lines: dict[Address, _Line] = field(default_factory=dict)
 
-    async def send(self, parcels: Sequence[RequestBatch]) -> list[Answer]:
+    async def send(self, batches: Sequence[RequestBatch]) -> list[Answer]:
         """Send the batches, in order per node and to all nodes concurrently. Each result has a reply per step, or is a
         Failure if the outcome is unknown."""
-        answers: list[Answer] = [[] for _ in parcels]
+        answers: list[Answer] = [[] for _ in batches]
         heaps: dict[Address, list[int]] = defaultdict(list)
-        for at, parcel in enumerate(parcels):
-            place = self.owners.get(parcel.slot or 0) if self.clustered else self.address
+        for at, batch in enumerate(batches):
+            place = self.owners.get(batch.slot or 0) if self.clustered else self.address
             if place is None:
-                answers[at] = Failure(f"slot {parcel.slot} is not covered")
+                answers[at] = Failure(f"slot {batch.slot} is not covered")
             else:
                 heaps[place].append(at)
 
         async def deliver(place: Address) -> None:
             chosen = heaps[place]
             try:
-                replies = await self._deliver(place, [parcels[at] for at in chosen])
+                replies = await self._deliver(place, [batches[at] for at in chosen])
             except IncompatibleTarget:
                 raise
             except Failure as failure:
@@ -165,32 +184,32 @@ class Servers:
                     nursery.start_soon(deliver, place)
         return answers
 
-    async def _deliver(self, place: Address, parcels: Sequence[RequestBatch]) -> list[Answer]:
+    async def _deliver(self, place: Address, batches: Sequence[RequestBatch]) -> list[Answer]:
         line = await self._line(place)
-        for database in {database for parcel in parcels for database, _ in parcel.steps} - line.databases:
+        for database in {database for batch in batches for database, _ in batch.steps} - line.databases:
             await _select(line, database)
         requests: list[Sequence[bytes]] = []
         wanted: list[list[int]] = []
-        for parcel in parcels:
+        for batch in batches:
             places: list[int] = []
-            for database, words in parcel.steps:
+            for database, words in batch.steps:
                 if database != line.database:
                     requests.append((b"SELECT", b"%d" % database))
                     line.database = database
-                if parcel.together and not places:
+                if batch.together and not places:
                     requests.append((b"MULTI",))
                 places.append(len(requests))
                 requests.append(words)
-            if parcel.together:
+            if batch.together:
                 places.append(len(requests))
                 requests.append((b"EXEC",))
-                if any(database != line.database for database, _ in parcel.steps):
+                if any(database != line.database for database, _ in batch.steps):
                     line.database = None  # a transaction that is refused selects nothing
             wanted.append(places)
         replies = await line.client.many(requests, PORTION)
         return [
-            _of_transaction(replies, places) if parcel.together else [replies[at] for at in places]
-            for parcel, places in zip(parcels, wanted, strict=True)
+            _of_transaction(replies, places) if batch.together else [replies[at] for at in places]
+            for batch, places in zip(batches, wanted, strict=True)
         ]
 
     async def send_encoded(
@@ -198,11 +217,12 @@ class Servers:
     ) -> list[list[Any]]:
         """Send so many encoded requests for each key to its owner. Returns a list of all keys' first replies, one of
         their second replies, and so on. A Failure stands for a reply that is unknown."""
-        if not self.clustered:
-            replies = await self._exchange(self.address, database, requests, count)
+        places = list(map(self.owners.get, map(key_slot, keys))) if self.clustered else [self.address]
+        # A cluster's snapshot is in the order of its slots, so most portions have one owner.
+        if places and (only := places[0]) is not None and all(map(is_, places, repeat(only))):
+            replies = await self._exchange(only, database, requests, count)
             return [replies[first::count] for first in range(count)]
         columns: list[list[Any]] = [[None] * len(keys) for _ in range(count)]
-        places = list(map(self.owners.get, map(key_slot, keys)))
         heaps: dict[int, list[int]] = defaultdict(list)
         for at, identity in enumerate(map(id, places)):  # An address is slow to hash, and each owner has one.
             heaps[identity].append(at)
@@ -240,6 +260,8 @@ class Servers:
         if line is None:
             stack = AsyncExitStack()
             line = self._lines[place] = _Line(await stack.enter_async_context(connect(place, self.access)), stack)
+            if self.is_source:
+                await spare_idle_times(line.client)
         return line
 
     async def _drop(self, place: Address) -> None:
@@ -314,12 +336,19 @@ def page_in(answer: Answer, place: object) -> tuple[bytes, list[bytes]]:
     return cursor, keys  # type: ignore[return-value]  # as above
 
 
+def _packing_for(facts: Mapping[str, str]) -> Packing:
+    is_valkey = "valkey_version" in facts
+    numbers = re.findall(r"\d+", facts.get("valkey_version" if is_valkey else "redis_version", ""))
+    is_older = tuple(map(int, numbers[:2])) < ((9, 1) if is_valkey else (8, 8))
+    return Packing.of(Config(), valkey=is_valkey, long_back_lengths=is_older)
+
+
 async def reach(address: Address, access: Access) -> Servers:
     """Inspect the target. Raises Failure if it cannot accept data."""
     async with connect(address, access) as client:
         facts = parse_info(await client.text("INFO"))
     target = Servers(address, access, facts.get("cluster_enabled") == "1", [address])
-    target.valkey = "valkey_version" in facts
+    target.packing = _packing_for(facts)
     if target.clustered:
         target.learn(await survey_owners(address, access))
     elif facts.get("role") == "slave":

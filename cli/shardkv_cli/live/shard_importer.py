@@ -1,6 +1,4 @@
-"""Takes one primary through the copy, the examinations and the following. The package docstring explains how."""
-
-from __future__ import annotations
+"""Takes one primary through the copy, the conflict checks and the following. The package docstring explains how."""
 
 from collections.abc import Callable
 from contextlib import suppress
@@ -13,19 +11,20 @@ from ..access import Access
 from ..exits import Failure
 from ..module_data import requests_for
 from .changes import Place, UnsupportedChange
-from .comparison import KEYS_READ, Comparison
-from .defining import define, define_indexes
-from .examination import Examination
-from .examiner import Examiner
+from .comparison import Comparison
+from .conflict_check import ConflictCheck
+from .conflict_scan import ConflictScan
 from .feed import PAUSE, Feed, Snapshot
+from .libraries_and_indexes import define, define_indexes
 from .permit import Permit
 from .primary import Primary, SourceChanged
+from .read_limit import KEYS_MAX
 from .replay import Replay
 from .servers import Servers
 from .snapshot import Portion, Restores
 from .target import Target
 
-#: How often a shard looks whether the others have finished their examination.
+#: How often a shard looks whether the others have finished their conflict check.
 POLL_SECONDS: Final = 0.05
 #: How long a run that ends may take to record the results of its last changes.
 LAST_READ_SECONDS: Final = 5.0
@@ -43,13 +42,13 @@ class ShardImporter:
         *,
         place: Place | None,
         permit: Permit,
-        examination: Examination,
+        check: ConflictCheck,
     ) -> None:
         self.feed = feed
         self.permit = permit
         self.target = target
         self.copied = 0
-        self.before_writing: Callable[[], None] = lambda: None  #: called whenever an examination has passed
+        self.before_writing: Callable[[], None] = lambda: None  #: called whenever a conflict check has passed
         self._target = Target(target, permit)
         self._primary = Primary(feed, access, scope)
         self._is_following = False  #: it is in a turn that applies the stream
@@ -57,7 +56,7 @@ class ShardImporter:
         self._emptied = permit.emptied  #: as of the last copy
         self.replay = Replay(feed, self._primary, self._target, place)
         self.comparison = Comparison(self.replay)
-        self.examiner = Examiner(examination, self.replay, self.comparison)
+        self.conflict_scan = ConflictScan(check, self.replay, self.comparison)
 
     @property
     def offset(self) -> int:
@@ -106,7 +105,7 @@ class ShardImporter:
                 except UnsupportedChange as error:
                     self.replay.copying = True  # a run that resumed would only meet the same command again
                     raise Failure(f"{error}; run the import again") from None
-            is_quiet = not (self._target.was_disconnected or self.examiner.is_awaited)
+            is_quiet = not (self._target.was_disconnected or self.conflict_scan.is_awaited)
         finally:
             with trio.CancelScope(shield=True):
                 with trio.move_on_after(LAST_READ_SECONDS), suppress(Failure):
@@ -122,8 +121,8 @@ class ShardImporter:
             self._primary.note_progress()
         if self.replay.copying or not self.feed.online:
             await trio.sleep(PAUSE / 4)
-        elif self.examiner.is_awaited:
-            await self._examine()
+        elif self.conflict_scan.is_awaited:
+            await self._check_conflicts()
         elif self._needs_new_copy:
             self.replay.copying = True
             self.comparison.start_over()
@@ -131,7 +130,7 @@ class ShardImporter:
         elif self.comparison.is_outdated:
             await self.comparison.look_at_target()
             if self._target.ids.isdisjoint(self.permit.servers):
-                self.examiner.open()
+                self.conflict_scan.open()
             else:
                 self.permit.servers |= self._target.ids
         else:
@@ -145,28 +144,26 @@ class ShardImporter:
         """Apply the stream, and take a step with the keys in doubt and with the comparison. Raises SourceChanged."""
         doubts = self.replay.doubts
         await self.replay.advance()
-        self.feed.acknowledge(self.offset)
         if self._is_ending:
             return
         if doubts and not await self.comparison.recopy():
-            self.examiner.open()  # The examination counts all keys that stop the import, or finds the target flushed.
+            self.conflict_scan.open()  # It counts all keys that stop the import, or finds the target flushed.
             return
-        if self.replay.rounds.is_due(trio.current_time()) and len(doubts) < KEYS_READ[-1]:
+        if self.replay.rounds.is_due(trio.current_time()) and len(doubts) < KEYS_MAX:
             await self.comparison.step()
         elif not (doubts or self._target.distrusted):
             await self.feed.more(1.0)
         self._primary.note_progress()
 
-    async def _examine(self) -> None:
-        """Examine this shard's keys, and wait for the other shards that do so. Raises Failure if the import may not go
+    async def _check_conflicts(self) -> None:
+        """Scan this shard's keys, and wait for the other shards that do so. Raises Failure if the import may not go
         on, and SourceChanged for a new snapshot."""
-        while self.examiner.examination.awaited:
+        while self.conflict_scan.check.awaited:
             self.replay.hold_back()
-            self.feed.acknowledge(self.offset)
             with suppress(SourceChanged):
-                await (self.examiner.step() if self.examiner.is_awaited else self.feed.more(POLL_SECONDS))
+                await (self.conflict_scan.step() if self.conflict_scan.is_awaited else self.feed.more(POLL_SECONDS))
                 self._primary.note_progress()
-        self.examiner.close()
+        self.conflict_scan.close()
         self.before_writing()
 
     # ---- the snapshot
@@ -178,12 +175,12 @@ class ShardImporter:
 
     async def _copy(self, snapshot: Snapshot) -> None:
         self.replay.copying, self.copied = True, 0
-        self.examiner.open()
-        restores = Restores(snapshot.file, valkey=self.target.valkey)
+        self.conflict_scan.open()
+        restores = Restores(snapshot.file, self.target.packing)
         entries = iter(restores)
         first = list(islice(entries, 1))  # The database in which the stream continues is known by then.
         self.replay.restart(snapshot, restores.selected)
-        await self._examine()
+        await self._check_conflicts()
         self._emptied = self.permit.emptied
         for portion in chain(first, entries):
             await self._restore(portion)

@@ -1,7 +1,5 @@
 """Compares many keys at once. Those that are not equal are left to be judged one by one."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from itertools import compress
 
@@ -17,7 +15,6 @@ class Sifted:
     """The keys of one database after a comparison."""
 
     database: int
-    size: int = 0  #: the bytes of the source's values
     keys: list[bytes] = field(default_factory=list)  #: those that are equal and have plain values
     marks: list[bytes] = field(default_factory=list)  #: of those
     others: dict[Name, Value | None] = field(default_factory=dict)  #: the other equal ones, as the target has them
@@ -36,7 +33,7 @@ def sift(replay: Replay, database: int, keys: list[bytes], values: Readings, fou
     changing.update(at for at, key in enumerate(keys if doubts else ()) if (database, key) in doubts)
     for at in changing:
         marks[at] = b""
-    sifted = Sifted(database, values.size, list(compress(keys, marks)), list(filter(None, marks)))
+    sifted = Sifted(database, list(compress(keys, marks)), list(filter(None, marks)))
     for at in [at for at, mark in enumerate(marks) if not mark] if len(sifted.keys) < len(keys) else ():
         name, value, there = (database, keys[at]), values.value(at), found.value(at)
         if value and there and at not in changing and equal_ones({name: value}, {name: there}):

@@ -1,8 +1,7 @@
-"""A snapshot's keys as the requests that restore them."""
-
-from __future__ import annotations
+"""A snapshot's keys as the requests that restore them, for ``import`` and ``restore``."""
 
 from collections.abc import Iterator
+from itertools import takewhile
 from sys import maxsize
 from typing import IO, NamedTuple
 
@@ -40,10 +39,26 @@ class Portion(NamedTuple):
 
 class Restores:
     """Iterates over a snapshot once. ``libraries`` and ``selected`` (the database in which the stream continues) are
-    known at the end."""
+    known at the end.
 
-    def __init__(self, file: IO[bytes], *, valkey: bool = False) -> None:
-        self._packing = Packing.of(Config(), valkey=valkey)
+    With ``blessings``, the payloads have those, and only shardkv takes them. Without ``cuts``, every value is decoded,
+    which drops the empty ones that a server would refuse.
+    """
+
+    def __init__(
+        self,
+        file: IO[bytes],
+        packing: Packing | None = None,
+        *,
+        replace: bool = True,
+        blessings: bool = False,
+        cuts: bool = True,
+    ) -> None:
+        self._replace = replace
+        self._blessings = blessings
+        self._cuts = cuts and cut_keys is not None
+        self._is_importing = False
+        self._packing = packing or Packing.of(Config())
         self._file = file
         self.libraries: list[bytes] = []
         self.module_data: list[ModuleAux] = []
@@ -60,31 +75,34 @@ class Restores:
                 proof.feed(self._file.read(CHUNK))
 
     def __iter__(self) -> Iterator[Portion]:
-        """The keys of the file, in portions. Raises Failure."""
-        reader = RdbReader(Config(), take=None if cut_keys is None else self._cut)
+        """The keys of an import's source, in portions. Raises Failure."""
         try:
             self._refuse_path_hashes()
             self._file.seek(0)
-            while not reader.done:
-                chunk = self._file.read(CHUNK)
-                for event in reader.feed(chunk) if chunk else reader.finish():
-                    if reader.importing:
-                        raise Failure(
-                            "the source is importing slots: run the import again when resharding has finished"
-                        )
-                    if isinstance(event, Select):
-                        yield from self._end_portion(event.index)
-                    else:
-                        self._note(event)
-                if reader.done or self._portion.is_full:
-                    yield from self._end_portion(self._portion.database)
+            yield from takewhile(lambda _: not self._is_importing, self.portions())
         except RdbFault as fault:
             raise Failure(f"the source's snapshot cannot be read: {fault}") from None
         except OSError as error:
             raise Failure(f"the source's snapshot cannot be read: {error.strerror}") from None
+        if self._is_importing:
+            raise Failure("the source is importing slots: run the import again when resharding has finished")
+
+    def portions(self) -> Iterator[Portion]:
+        """The keys of the file, without those of the slots that Valkey was importing. Raises RdbFault and OSError."""
+        reader = RdbReader(Config(), take=self._cut if self._cuts else None)
+        while not reader.done:
+            chunk = self._file.read(CHUNK)
+            for event in reader.feed(chunk) if chunk else reader.finish():
+                self._is_importing = bool(reader.importing)
+                if isinstance(event, Select):
+                    yield from self._end_portion(event.index)
+                else:
+                    self._note(event)
+            if reader.done or self._portion.is_full:
+                yield from self._end_portion(self._portion.database)
 
     def _cut(self, data: bytes, at: int) -> int:
-        return cut_keys(data, at, self._portion.keys, self._portion.requests)
+        return cut_keys(data, at, self._portion.keys, self._portion.requests, self._replace)
 
     def _end_portion(self, next_database: int) -> list[Portion]:
         portion, self._portion = self._portion, Portion(next_database, [], [])
@@ -92,8 +110,9 @@ class Restores:
 
     def _note(self, event: Event) -> None:
         if isinstance(event, tuple):
-            # A slice has no blessing, which Redis would not take in a payload. See ``blessings``.
-            self._portion.requests.append(pack_request(tuple(restore_request(event[:5], self._packing, b"REPLACE"))))
+            key = event if self._blessings else event[:5]  # A slice has no blessing.
+            words = restore_request(key, self._packing, *[b"REPLACE"] * self._replace)
+            self._portion.requests.append(pack_request(tuple(words)))
             self._portion.keys.append(event[0])
         elif isinstance(event, Library):
             self.libraries.append(event.code)

@@ -1,7 +1,5 @@
 """What is to be imported: a server, or each primary of a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -105,7 +103,7 @@ async def refuse_watched(client: Client) -> None:
         )
 
 
-async def examine(address: Address, access: Access) -> Source:
+async def inspect_source(address: Address, access: Access) -> Source:
     """Inspect the source. Raises Failure if it cannot be replicated."""
     async with connect(address, access) as client:
         facts = parse_info(await client.text("INFO"))

@@ -1,7 +1,5 @@
 """The import's target, with retries across failovers and slot moves."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from itertools import compress
@@ -91,13 +89,13 @@ class Target:
         self._writing.renew()
         return refused
 
-    async def back_off(self, parcels: Sequence[RequestBatch], answers: Sequence[Answer]) -> None:
+    async def back_off(self, batches: Sequence[RequestBatch], answers: Sequence[Answer]) -> None:
         """Wait briefly after an error. Raises Failure if it is permanent or has lasted too long."""
-        for parcel, answer in zip(parcels, answers, strict=True):
+        for batch, answer in zip(batches, answers, strict=True):
             if error_in(answer):
-                await self._tolerate(answer, parcel.steps[0], self._writing)
+                await self._tolerate(answer, batch.steps[0], self._writing)
                 return
-        if parcels:
+        if batches:
             self._writing.renew()
 
     async def _tolerate(self, answer: Answer, step: Step, patience: Patience) -> None:
@@ -137,21 +135,21 @@ class Target:
     async def write(self, values: Mapping[Name, Value | None]) -> dict[Name, Value | None]:
         """Set or delete keys whose verdict allows that, and ``read`` them back. Raises Failure."""
         self.permit.imported.claim(values)
-        parcels = [
+        batches = [
             RequestBatch(key_slot(name[1]), [writing(name, value), *steps_for([name])], names=[name])
             for name, value in values.items()
         ]
-        answers = await self.gate.send(parcels)
+        answers = await self.gate.send(batches)
         older = []  # the values that the target needs in an older format
         for at, (name, value) in enumerate(values.items()):
             if value is not None and says(error_in(answers[at]), Error.NEWER_PAYLOAD):
-                payload = repacked(value.payload, valkey=self.servers.valkey)
-                parcels[at].steps[0] = writing(name, value._replace(payload=payload))
+                payload = repacked(value.payload, self.servers.packing)
+                batches[at].steps[0] = writing(name, value._replace(payload=payload))
                 older.append(at)
-        again = await self.gate.send([parcels[at] for at in older]) if older else []
+        again = await self.gate.send([batches[at] for at in older]) if older else []
         for at, answer in zip(older, again, strict=True):
             answers[at] = answer
-        await self.back_off(parcels, answers)
+        await self.back_off(batches, answers)
         return _values(list(values), answers)
 
     # ---- whether compared keys are still there

@@ -5,13 +5,11 @@ that, and every command that places a node minimizes it. In this module a shard 
 primary first.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import product
-from typing import Generic, NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 
 class Placed(Protocol):
@@ -21,9 +19,6 @@ class Placed(Protocol):
     def host(self) -> str: ...
     @property
     def zone(self) -> str: ...
-
-
-N = TypeVar("N", bound=Placed)
 
 
 class Overlap(NamedTuple):
@@ -41,7 +36,7 @@ def overlap(node: Placed, nodes: Iterable[Placed]) -> Overlap:
     )
 
 
-def choose_shard(node: Placed, shards: Sequence[list[N]]) -> list[N]:
+def choose_shard[N: Placed](node: Placed, shards: Sequence[list[N]]) -> list[N]:
     """The shard that gets a further replica: of those with the fewest copies, the one that it overlaps least.
 
     The next node will probably come from the host with the fewest nodes, so that host's shards are served first.
@@ -50,7 +45,7 @@ def choose_shard(node: Placed, shards: Sequence[list[N]]) -> list[N]:
     return min(shards, key=lambda shard: (len(shard), overlap(node, shard), sum(nodes_on[copy.host] for copy in shard)))
 
 
-def choose_apart(nodes: Sequence[N], count: int) -> list[N]:
+def choose_apart[N: Placed](nodes: Sequence[N], count: int) -> list[N]:
     """``count`` of the nodes that overlap as little as possible. Among equals, the earlier ones are chosen."""
     left, chosen = list(nodes), list[N]()
     while left and len(chosen) < count:
@@ -58,7 +53,7 @@ def choose_apart(nodes: Sequence[N], count: int) -> list[N]:
     return chosen
 
 
-def uneven_primaries(shards: Sequence[list[N]], hosts: Iterable[str]) -> Iterator[tuple[str, list[list[N]]]]:
+def uneven_primaries[N: Placed](shards: Sequence[list[N]], hosts: Iterable[str]) -> Iterator[tuple[str, list[list[N]]]]:
     """Each host, with the shards whose primary is on a host that has at least two primaries more. The host with the
     fewest primaries comes first, and so do the shards of the host with the most."""
     counts = Counter(shard[0].host for shard in shards)
@@ -67,7 +62,7 @@ def uneven_primaries(shards: Sequence[list[N]], hosts: Iterable[str]) -> Iterato
             yield host, sorted(crowded, key=lambda shard: -counts[shard[0].host])
 
 
-def next_failover(shards: Sequence[list[N]]) -> tuple[list[N], N] | None:
+def next_failover[N: Placed](shards: Sequence[list[N]]) -> tuple[list[N], N] | None:
     """A shard and its replica to promote, if failovers can spread the primaries more evenly over the hosts.
 
     Say that A has two primaries and C none, but C has only a replica of B's primary. Then C takes over from B, and B
@@ -90,7 +85,7 @@ def next_failover(shards: Sequence[list[N]]) -> tuple[list[N], N] | None:
     return min(chains, key=len)[0] if chains else None
 
 
-def spreading_failovers(shards: Sequence[list[N]]) -> list[tuple[N, N]]:
+def spreading_failovers[N: Placed](shards: Sequence[list[N]]) -> list[tuple[N, N]]:
     """The failovers that spread the primaries over the hosts, each as the replica and the primary that it replaces."""
     planned = [list(shard) for shard in shards]
     while (failover := next_failover(planned)) is not None:
@@ -146,7 +141,7 @@ def _flaws(places: tuple[tuple[str, str], ...], copies: int) -> Flaws:
     return Flaws(copies - len(best), sum(each.host for each in shared), sum(each.zone for each in shared))
 
 
-class Improvement(NamedTuple, Generic[N]):
+class Improvement[N: Placed](NamedTuple):
     """``node`` joins the shard with the index ``joins``, for the sake of the shard ``helps``.
 
     If those are different shards, it takes the place of the node ``frees``, which can then join the other one.
@@ -160,7 +155,7 @@ class Improvement(NamedTuple, Generic[N]):
     frees: N | None = None
 
 
-def improvements(shards: Sequence[list[N]], spares: Sequence[N], copies: int) -> Iterator[Improvement[N]]:
+def improvements[N: Placed](shards: Sequence[list[N]], spares: Sequence[N], copies: int) -> Iterator[Improvement[N]]:
     """The ways to lessen the flaws with a spare or a surplus copy. No shard falls below ``copies`` nodes by them.
 
     For example, the spares of a new host D cannot form a shard together. But one of them can join the shard on A, B and
@@ -190,5 +185,5 @@ def improvements(shards: Sequence[list[N]], spares: Sequence[N], copies: int) ->
                     yield Improvement(node, between, helped, total, freed)
 
 
-def _without(shard: Sequence[N], node: N) -> list[N]:
+def _without[N: Placed](shard: Sequence[N], node: N) -> list[N]:
     return [other for other in shard if other is not node]

@@ -18,21 +18,18 @@ when its replicas to place and its places to fill are as many as the places left
 of them, and since at most two hosts can be tight at once, every replica, in whatever order they come, has such a step.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from ipaddress import ip_address
 from itertools import chain, cycle, zip_longest
-from typing import TypeVar
 
 from shardkv.cluster.voters.records import VOTERS_MAX
 
 from ..address import Address
 from ..slots import SLOTS
 from ..survey.view import BUS_OFFSET
-from .placement import N, choose_apart, overlap
+from .placement import Placed, choose_apart, overlap
 
 #: So many primaries fail over by their own votes. Fewer need a voter list.
 FEWEST_PRIMARIES = 3
@@ -40,7 +37,6 @@ FEWEST_VOTERS = 3
 MOST_VOTERS = 5
 #: Up to this many nodes meet before they have voters.
 FEW_NODES = 12
-T = TypeVar("T")
 
 
 class PlanError(ValueError):
@@ -56,7 +52,7 @@ class Member:
     address: Address
     bus_port: int
     zone: str = ""
-    can_vote: bool = True  #: it can have a voter list, which Redis and releases before 0.5.0 cannot
+    can_vote: bool = True  #: it can have a voter list, which Redis cannot
     has_epoch: bool = False  #: it has kept its config epoch through a soft reset
     has_records: bool = False  #: it has kept the records of a voter through a soft reset
     was_member: bool = False  #: it has kept its ID through a soft reset, so its former cluster may ban it
@@ -198,7 +194,7 @@ class ClusterPlan:
         return self.claims() + self.meetings() + self.attachments() + ((voting,) if self.voters else ())
 
 
-def by_turns(nodes: Sequence[T], host_of: Callable[[T], str]) -> list[T]:
+def by_turns[T](nodes: Sequence[T], host_of: Callable[[T], str]) -> list[T]:
     """The nodes, taken from each host in turn."""
     by_host: dict[str, list[T]] = {}
     for node in nodes:
@@ -206,7 +202,7 @@ def by_turns(nodes: Sequence[T], host_of: Callable[[T], str]) -> list[T]:
     return [node for node in chain.from_iterable(zip_longest(*by_host.values())) if node is not None]
 
 
-def choose_voters(nodes: Sequence[N]) -> list[N]:
+def choose_voters[N: Placed](nodes: Sequence[N]) -> list[N]:
     """An odd number of the nodes, the earlier ones first: one of each host, or with fewer than three hosts, three."""
     count = min(max(len({node.host for node in nodes}), FEWEST_VOTERS), MOST_VOTERS, len(nodes))
     voters = choose_apart(nodes, count if count % 2 else count - 1)
@@ -215,6 +211,14 @@ def choose_voters(nodes: Sequence[N]) -> list[N]:
     ):
         return voters[:FEWEST_VOTERS]  # one zone would have most of five votes
     return voters
+
+
+def default_replicas(members: Sequence[Member]) -> int:
+    """How many replicas each primary gets unless the user says: up to two, on other hosts."""
+    hosts = len({member.host for member in members})
+    if hosts > 2 and not ClusterPlan(arrange(members, len(members) // 3, 2)).conflicts:
+        return 2
+    return int(hosts > 1)
 
 
 def plan(members: Sequence[Member], replicas: int, witnesses: Sequence[Member] = ()) -> ClusterPlan:
@@ -354,6 +358,3 @@ def improve(here: int, copies: list[list[Member]], cost: Callable[[int], int]) -
                     return True
                 ours[mine], foreign[theirs] = foreign[theirs], ours[mine]
     return False
-
-
-Plan = ClusterPlan  #: its name before 0.5.0 (9e05262b)

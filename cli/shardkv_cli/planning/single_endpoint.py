@@ -1,7 +1,5 @@
 """``--endpoint-port`` and ``--single-endpoint``: the options with which a cluster behaves like one server."""
 
-from __future__ import annotations
-
 import shlex
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -11,12 +9,14 @@ import click
 
 from shardkv.config import Config
 from shardkv.errors import ReplyError
+from shardkv.utf8 import to_text
 
 from ..access import Access
 from ..address import HIGHEST_PORT, Address
 from ..client import Client, all_or_first_failure, connect, each
 from ..exits import Unchanged
 from ..survey.configuration import EQUAL_OPTIONS, Configuration, configuration_of, foreign, values_by_node
+from ..survey.view import parse_info
 
 SINGLE_ENDPOINT: Final = {"cluster-proxy": "yes", "cluster-proxy-cross-slot": "yes", "cluster-databases": "16"}
 
@@ -44,7 +44,7 @@ async def endpoint_options(client: Client) -> dict[str, str]:
     """A node's values of those options and of its Sentinel names; nothing if it does not tell."""
     reply = await client.call("CONFIG", "GET", "cluster-proxy*", "cluster-databases")
     listed = reply if isinstance(reply, list) else []
-    words = [word.decode("utf-8", "surrogateescape") for word in listed if isinstance(word, bytes)]
+    words = [to_text(word) for word in listed if isinstance(word, bytes)]
     return dict(zip(words[::2], words[1::2], strict=True))
 
 
@@ -55,7 +55,9 @@ def is_single_endpoint(options: Mapping[str, str]) -> bool:
 
 async def has_transactions(client: Client) -> bool:
     """Whether a node's cluster runs transactions across shards, on any port."""
-    return is_single_endpoint(await endpoint_options(client)) or await _port_of(client) != b"0"
+    if not (options := await endpoint_options(client)):  # This user may lack CONFIG GET, which also shows secrets.
+        return isinstance(info := await client.call("INFO", "cluster"), bytes) and b"cross_shard_transactions:" in info
+    return is_single_endpoint(options) or await _port_of(client) != b"0"
 
 
 async def match_options(new: Client, member: Client, told: Mapping[Address, Configuration]) -> list[str]:
@@ -73,9 +75,11 @@ async def match_options(new: Client, member: Client, told: Mapping[Address, Conf
             f"{new.address} has settings of another cluster: {names}. Run CLUSTER RESET on it, and restart it"
         )
     missing = {name: value for name, value in wanted.items() if own.options.get(name, value) != value}
+    if "durability" in missing and await _derives_durability(member):
+        del missing["durability"]  # The new node derives it too. Setting it would make it a given option of all nodes.
     if int(missing.get("cluster-databases", "0")) < int(own.options.get("cluster-databases", "0")):
         missing.pop("cluster-databases", None)  # it cannot be lowered
-    if own.shared is None:  # Redis or a version before 0.5.0
+    if own.shared is None:  # Redis
         missing = {name: missing[name] for name in missing if is_endpoint_option(name) and is_single_endpoint(wanted)}
     if missing and not await _configure(new, missing):
         return [_unsaved([new.address], missing)]
@@ -116,6 +120,10 @@ async def open_endpoints(addresses: Sequence[Address], first: int, access: Acces
         async with connect(address, access) as client:
             warnings += [] if await _configure(client, options) else [_unsaved([address], options)]
     return warnings
+
+
+async def _derives_durability(client: Client) -> bool:
+    return parse_info(await client.text("INFO", "replication")).get("durability_derived") == "1"
 
 
 async def _port_of(client: Client) -> bytes:

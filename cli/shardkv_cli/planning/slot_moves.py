@@ -4,14 +4,11 @@ A plan is an ordered tuple of ``Move``s, one per slot. Plans are computed from t
 is simply recomputed and has fewer moves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
 from shardkv.cluster.clients.front import FRONT_SLOT
-from shardkv.moved import keep_old_names
 
 from ..slots import to_ranges
 from ..survey.reports import NodeReport, slots_of
@@ -152,6 +149,3 @@ def summary(moves: Iterable[Move]) -> dict[tuple[str, str], list[int]]:
     for move in moves:
         found.setdefault((str(move.source.address), str(move.target.address)), []).append(move.slot)
     return found
-
-
-keep_old_names(__name__, "shardkv_cli.survey.reports")

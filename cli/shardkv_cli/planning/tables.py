@@ -1,12 +1,11 @@
 """The plan of a new cluster as a table, and as a JSON document."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from rich.table import Table
 
 from .plan import ClusterPlan, Step
+from .survival import survival
 
 
 def plan_table(plan: ClusterPlan) -> Table:
@@ -65,6 +64,7 @@ def plan_document(plan: ClusterPlan) -> dict[str, Any]:
         ],
         "witnesses": [{"address": str(witness.address), "id": witness.id} for witness in plan.witnesses],
         "voters": [voter.id for voter in plan.voters],
+        "survival": list(survival(plan)),
         "steps": [step_document(step) for step in plan.steps],
     }
 

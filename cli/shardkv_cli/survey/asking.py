@@ -1,28 +1,17 @@
 """Queries the views of all nodes of a cluster concurrently, for ``check`` and ``status``."""
 
-from __future__ import annotations
-
-import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from shardkv.cluster.failover.position import Position
-from shardkv.cluster.phases import Phase
-from shardkv.errors import ReplyError
-from shardkv.moved import keep_old_names
+from shardkv.utf8 import to_text
 
 from ..access import Access
 from ..address import Address
-from ..client import Client, ExpiredCertificate, NoAnswer, NoHandshake, Refused, TlsFailure, Unreachable, connect, each
+from ..client import Client, ExpiredCertificate, NoHandshake, Refused, TlsFailure, Unreachable, connect, each
 from ..exits import Failure
-from ..server_texts import disk_fault_of, reason_in
+from .node_info import former_addresses, with_cluster_info, with_info
 from .reports import AnsweringNode, NodeReport, SignOfLife, SilentNode, Survey, in_order
-from .view import NodeLine, keys_in, parse_info, parse_nodes
-
-_EXPIRY = re.compile(r"^tls_(\w+)_cert_expires_in_seconds:(-?[1-9]\d*)", re.MULTILINE)  # Valkey has 0 for none
-_FOLLOWER = re.compile(r"^slave\d+:ip=([^,]+),port=([1-9]\d*),state=online", re.MULTILINE)
-_PHASES = {phase.value: phase for phase in Phase}
-_FORMER = re.compile(r"(\w+)=([^,]+):(\d+)")
+from .view import NodeLine, parse_info, parse_nodes
 
 
 def _sign_of_life(failure: Failure) -> SignOfLife | None:
@@ -38,33 +27,14 @@ def _sign_of_life(failure: Failure) -> SignOfLife | None:
     return SignOfLife.CONNECTION
 
 
-class _StuckOnDisk(Failure):
-    """A node holds its replies until it can write its files."""
-
-    def __init__(self, address: Address, error: ReplyError) -> None:
-        self.reason = disk_fault_of(error)
-        super().__init__(f"{address} does not answer, because {self.reason}")
-
-
-async def _first_view(client: Client) -> tuple[NodeLine, ...]:
-    """With quorum durability, a primary before 0.9.0 answers only PING while its disk is full."""
-    pong = await client.call("PING")
-    try:
-        return await read_view(client)
-    except NoAnswer:
-        if isinstance(pong, ReplyError) and pong.code == "MISCONF":
-            raise _StuckOnDisk(client.address, pong) from None
-        raise
-
-
 async def survey(address: Address, access: Access) -> Survey:
     """Asks the node at ``address`` for its view, then every node in it. Raises Failure if the first does not answer."""
     try:
         async with connect(address, access) as client:
-            lines = await _first_view(client)
+            lines = await read_view(client)
             voters = await read_voters(client)
             ip = client.ip
-    except (Unreachable, _StuckOnDisk) as failure:
+    except Unreachable as failure:
         raise Unreachable(f"{failure.message}; any other node of the cluster will do") from None
 
     former: dict[str, Address] = {}
@@ -83,70 +53,11 @@ async def survey(address: Address, access: Access) -> Survey:
             place = former[line.id]
         try:
             async with connect(place, access) as client:
-                view = await _first_view(client)
+                view = await read_view(client)
                 if other := next((own for own in view if own.myself and own.id != line.id), None):
                     former[line.id] = place
                     return _displaced(line, place, other, lines)
-                info = parse_info(await client.text("CLUSTER", "INFO"))
-                text = await client.text("INFO")
-                facts = parse_info(text)
-                for node, host, port in _FORMER.findall(facts.get("shardkv_former_addresses", "")):
-                    former[node] = Address(host, int(port))
-                reason = reason_in(facts)
-                good = int(facts["min_slaves_good_slaves"]) if "min_slaves_good_slaves" in facts else None
-                return AnsweringNode(
-                    line,
-                    place,
-                    view,
-                    info.get("cluster_state"),
-                    keys_in(facts),
-                    ip=client.ip,
-                    memory=int(facts.get("used_memory", "0")),
-                    operations=int(facts.get("instantaneous_ops_per_sec", "0")),
-                    offset=int(facts.get("slave_repl_offset", facts.get("master_repl_offset", "0"))),
-                    linked=facts.get("master_link_status", "up") == "up",
-                    copying=facts.get("master_sync_in_progress") == "1",
-                    data_plane=facts.get("shardkv_data_plane"),
-                    durability=facts.get("durability_state"),
-                    in_sync=tuple(awaited_in(facts)),
-                    oldest_lock_ms=int(facts.get("cross_shard_oldest_lock_ms", "0")),
-                    awaited_slot=int(facts.get("cross_shard_awaited_slot", "-1")),
-                    modules=frozenset(re.findall(r"^module:name=([^,]+)", text, re.MULTILINE)),
-                    version=version_in(facts),
-                    endpoint_port=int(facts.get("endpoint_port", "0")),
-                    quorum=facts.get("durability") == "quorum",
-                    outside_set=facts.get("durability_in_sync") == "0",
-                    standby=facts.get("durability_standby") == "1",
-                    phase=_PHASES.get(facts.get("shardkv_phase", "")),
-                    not_ready=reason,
-                    not_ready_code=reason.code,
-                    not_ready_nodes=reason.nodes,
-                    zone=facts.get("availability_zone", ""),
-                    min_replicas=0 if good is None else await _min_replicas(client, good),
-                    good_replicas=good,
-                    is_full=_is_full(facts),
-                    doubts=tuple(re.findall(r"([\d-]+)=(\w+)", info.get("cluster_slots_in_doubt", ""))),
-                    certificates=tuple((kind, int(seconds)) for kind, seconds in _EXPIRY.findall(text)),
-                    certificate_problem=facts.get("tls_cert_problem", ""),
-                    save_failed=facts.get("rdb_last_bgsave_status") == "err",
-                    followers=tuple(Address(host, int(port)) for host, port in _FOLLOWER.findall(text)),
-                    voters_record_sets=info.get("cluster_voters_record_sets") == "1",
-                    last_write=_last_write(facts),
-                    wanted_replicas=await _wanted_replicas(client, facts, view),
-                    host_change=facts.get("shardkv_host_change", ""),
-                    given_up=frozenset(_listed(facts, "shardkv_given_up_nodes")),
-                    has_rolled_back_primary="shardkv_primary_rolled_back" in facts,
-                    has_data_of_another_shard="shardkv_data_of_another_shard" in facts,
-                    no_copy_because=facts.get("shardkv_no_copy_because", ""),
-                    refuses_full_sync="shardkv_refuses_full_sync" in facts,
-                    nodes_conf_error=facts.get("shardkv_nodes_conf_error", ""),
-                    is_replaced="shardkv_replaced_primary" in facts,
-                    replaced_data=_listed(facts, "shardkv_replaced_data"),
-                )
-        except _StuckOnDisk as stuck:
-            return SilentNode(
-                line, place, stuck.message, SignOfLife.ERROR_REPLY, refuses_tool=True, not_ready=stuck.reason
-            )
+                return await _report(AnsweringNode(line, place, view, ip=client.ip), client, former)
         except Failure as failure:
             sign = _sign_of_life(failure)
             return SilentNode(
@@ -163,6 +74,21 @@ async def survey(address: Address, access: Access) -> Survey:
     bare = [replace(r, line=replace(r.line, flags=tuple(f for f in r.line.flags if f != "myself"))) for r in reports]
     bare = [node if node.failure is None else replace(node, former_address=former.get(node.line.id)) for node in bare]
     return Survey(address, tuple(replace(node, votes=node.line.id in voters) for node in in_order(bare)))
+
+
+async def _report(node: AnsweringNode, client: Client, former: dict[str, Address]) -> AnsweringNode:
+    """Complete the report of a node that has told its view, and add the ``former`` addresses that it remembers."""
+    node = with_cluster_info(node, await client.text("CLUSTER", "INFO"))
+    text = await client.text("INFO")
+    node, facts = with_info(node, text), parse_info(text)
+    former |= former_addresses(facts)
+    if node.good_replicas is not None:
+        node = replace(node, min_replicas=await _min_replicas(client, node.good_replicas))
+    if len(node.view) == 1 and node.view[0].slots and "shardkv_version" in facts:
+        # INFO lacks this option while a node has no peer, as after the loss of all others.
+        options = await read_options(client, "cluster-replicas")
+        node = replace(node, wanted_replicas=int(options.get("cluster-replicas", "0")))
+    return node
 
 
 def _displaced(line: NodeLine, place: Address, other: NodeLine, members: Sequence[NodeLine]) -> NodeReport:
@@ -189,7 +115,7 @@ async def read_options(client: Client, *names: str) -> dict[str, str]:
     """Those of these options that a node has, and that this user may read."""
     replies = await client.many([("CONFIG", "GET", name) for name in names])
     return {
-        name: reply[1].decode("utf-8", "surrogateescape")
+        name: to_text(reply[1])
         for name, reply in zip(names, replies, strict=True)
         if isinstance(reply, list) and len(reply) == 2 and isinstance(reply[1], bytes)
     }
@@ -201,43 +127,6 @@ async def _min_replicas(client: Client, good: int) -> int:
         return int(options["min-replicas-to-write"])
     error = await client.refusal("FUNCTION", "DELETE", "")  # a write that needs no slot
     return good + 1 if error is not None and error.code == "NOREPLICAS" else 1
-
-
-async def _wanted_replicas(client: Client, facts: Mapping[str, str], view: Sequence[NodeLine]) -> int:
-    """A node's ``cluster-replicas``. Its INFO lacks that while it has no peer, as after the loss of all others."""
-    if len(view) == 1 and view[0].slots and "shardkv_version" in facts:
-        return int((await read_options(client, "cluster-replicas")).get("cluster-replicas", "0"))
-    return int(facts.get("shardkv_wanted_replicas", "0"))
-
-
-def _listed(facts: Mapping[str, str], name: str) -> tuple[str, ...]:
-    return tuple(filter(None, facts.get(name, "").split(",")))
-
-
-def _last_write(facts: Mapping[str, str]) -> Position | None:
-    found = re.match(r"term=(\d+),epoch=(\d+),offset=(\d+)", facts.get("shardkv_last_write", ""))
-    return None if found is None else Position(int(found[2]), int(found[3]), term=int(found[1]))
-
-
-def _is_full(facts: Mapping[str, str]) -> bool:
-    used = int(facts.get("used_memory", "0")) - int(facts.get("mem_not_counted_for_evict", "0"))
-    policy = facts.get("maxmemory_policy", "")
-    has_ttls = any(re.search(r",expires=[1-9]", value) for name, value in facts.items() if name.startswith("db"))
-    may_evict = policy.startswith("allkeys") or (policy.startswith("volatile") and has_ttls)
-    return 0 < int(facts.get("maxmemory", "0")) < used and not may_evict
-
-
-def version_in(facts: Mapping[str, str]) -> str | None:
-    """A node's version, from its INFO."""
-    others = (f"{name} {facts[f'{name}_version']}" for name in ("valkey", "redis") if f"{name}_version" in facts)
-    return facts.get("shardkv_version") or next(others, None)
-
-
-def awaited_in(facts: Mapping[str, str]) -> Iterator[str]:
-    """The nodes whose copies a primary waits for before it answers, by its INFO."""
-    for name, value in facts.items():
-        if name.startswith("durability_copy"):
-            yield value.partition(",")[0].removeprefix("node=")
 
 
 async def read_view(client: Client) -> tuple[NodeLine, ...]:
@@ -264,7 +153,7 @@ async def read_linked(client: Client) -> set[str]:
 
 
 async def read_voters(client: Client) -> frozenset[str]:
-    """The ids on a node's voter list. Redis and shardkv before 0.5.0 have none."""
+    """The ids on a node's voter list. Redis has none."""
     if "cluster_voters:" not in await client.text("CLUSTER", "INFO"):
         return frozenset()
     reply = await client.ask("CLUSTER", "VOTERS")
@@ -273,6 +162,3 @@ async def read_voters(client: Client) -> frozenset[str]:
         if isinstance(reply, list)
         else frozenset()
     )
-
-
-keep_old_names(__name__, "shardkv_cli.survey.reports")

@@ -1,12 +1,11 @@
 """Compares the data of one primary with those of its replicas. ``shardkv.replication.comparison`` has the idea."""
 
-from __future__ import annotations
-
 import secrets
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Final
 
 import trio
@@ -21,9 +20,12 @@ from ..address import Address
 from ..client import Client, Reply, connect
 from ..exits import Failure
 from ..server_texts import Error, says
+from ..waiting import within
 
 #: For each replica, the differing keys that are named, and the differing slots in which they are looked for.
 KEYS_NAMED: Final = 10
+#: The shortest and the longest pause in the wait for a replica's answer.
+_PAUSES: Final = (STEP_SECONDS / 2, 0.05)
 #: The questions that the replicas may still owe an answer to, if they are near. More would delay their clients.
 _AHEAD: Final = 1
 _AHEAD_MAX: Final = 64
@@ -180,13 +182,10 @@ class _Comparison:
         """The answer of each replica to the oldest open question, to which the primary has given ``own``."""
         for replica in self._replicas:
             async with _failing_alone(replica.result):
-                until, pause = trio.current_time() + self._timeout, STEP_SECONDS / 4
-                while not replica.answers and not await self._fetch(replica):
-                    if trio.current_time() > until:
-                        raise Failure(
-                            f"{replica.client.address} did not reach its primary's offset within {self._timeout:g} s"
-                        )
-                    await trio.sleep(pause := min(pause * 1.5, 0.05))
+                if not (replica.answers or await within(self._timeout, partial(self._fetch, replica), _PAUSES)):
+                    raise Failure(
+                        f"{replica.client.address} did not reach its primary's offset within {self._timeout:g} s"
+                    )
                 if replica.answers[0].offset != own.offset:
                     raise Failure(f"{replica.client.address} has had a full sync meanwhile")
         return [(replica, replica.answers.popleft()) for replica in self._replicas]
@@ -222,7 +221,7 @@ async def _call(client: Client, *words: str | int | bytes) -> Reply:
     if not isinstance(reply, ReplyError):
         return reply
     if says(reply, Error.UNKNOWN_COMMAND):
-        raise Failure(f"{client.address} is too old to be compared (that needs shardkv 0.6 or later)")
+        raise Failure(f"{client.address} cannot be compared, because it does not know REPLCOMPARE")
     raise Failure(f"{client.address} answered: {reply.text}")
 
 

@@ -1,15 +1,13 @@
-"""Reads and compares the options and users of the nodes, for ``check``, ``add-node`` and ``config``."""
-
-from __future__ import annotations
+"""Reads and compares the options and users of the nodes, for ``check``, ``add-node``, ``config`` and ``backup``."""
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Final
 
 from shardkv.config import Config
-from shardkv.config.quoting import to_text
 from shardkv.config.schema import EQUAL
+from shardkv.utf8 import to_text
 
 from ..access import Access
 from ..address import Address
@@ -33,6 +31,7 @@ class Shared:
     users: list[str]
     deleted_users: list[str]
     left_over: Sequence[str] = ()  #: in force since a cluster that the node has left, as "option NAME" or "user NAME"
+    option_values: Mapping[str, str] = field(default_factory=dict)  #: empty if the node does not tell them
 
     @property
     def names(self) -> list[str]:
@@ -65,20 +64,27 @@ def _texts(reply: Any) -> list[str]:
 
 
 async def shared_of(client: Client) -> Shared | None:
-    """None for a version before 0.5.0, or a user who may not ask."""
+    """None for Redis, or a user who may not ask."""
     reply: Any = await client.call("CLUSTER", "SHARED")
     if not isinstance(reply, list):
         return None
     fields = dict(zip(reply[::2], reply[1::2], strict=True))
-    lists = (_texts(fields.get(key)) for key in (b"options", b"users", b"deleted-users", b"left-over"))
-    return Shared(to_text(fields[b"digest"]), *lists)
+    keys = b"options", b"users", b"deleted-users", b"left-over", b"option-values"
+    options, users, deleted, left_over, values = (_texts(fields.get(key)) for key in keys)
+    by_name = dict(zip(options, values, strict=False))
+    return Shared(to_text(fields[b"digest"]), options, users, deleted, left_over, by_name)
+
+
+async def users_of(client: Client) -> dict[str, str]:
+    """The lines of ACL LIST by the name of the user, or none for a user who may not ask."""
+    return {line.split(" ")[1]: line for line in _texts(await client.call("ACL", "LIST"))}
 
 
 async def configuration_of(client: Client) -> Configuration:
     """A node's users, and its values of the options that are the cluster's or should be equal."""
     shared = await shared_of(client)
     words = _texts(await client.call("CONFIG", "GET", *EQUAL_OPTIONS, *(shared.options if shared else ())))
-    users = {line.split(" ")[1]: line for line in _texts(await client.call("ACL", "LIST"))}
+    users = await users_of(client)
     return Configuration(shared, dict(zip(words[::2], words[1::2], strict=True)), users or None)
 
 

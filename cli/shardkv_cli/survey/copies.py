@@ -1,7 +1,5 @@
 """Which copy of a shard has the most writes, and which copy must not be given up. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cmp_to_key
 
@@ -37,7 +35,7 @@ def takeover_by(replicas: Sequence[NodeReport]) -> str:
 def _best_first(copies: Sequence[AnsweringNode]) -> list[AnsweringNode]:
     """Sort running nodes of one shard by their last write, as the nodes do when they compare their data.
 
-    Redis and versions before 0.9.0 tell only whether they are in the in-sync set, and their replication offsets.
+    A node that does not tell its last write, such as one of Redis, is judged by its replication offset.
     """
     if any(node.last_write is None for node in copies):
         return sorted(copies, key=lambda node: (node.outside_set, -(node.offset or 0)))

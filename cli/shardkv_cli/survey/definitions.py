@@ -1,7 +1,5 @@
 """Compares the search definitions and functions of all shards, for ``check`` and ``fix``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Final
@@ -28,7 +26,7 @@ class Comparison:
 
     shards: dict[Address, Definitions] = field(default_factory=dict)
     denied: dict[Address, str] = field(default_factory=dict)  #: the error of each that does not show them to this user
-    silent: list[Address] = field(default_factory=list)  #: all that have not told them, or run a version before 0.4.0
+    silent: list[Address] = field(default_factory=list)  #: all that have not told them
 
     def changes(self) -> dict[Address, Entries]:
         """What each shard has to take over."""

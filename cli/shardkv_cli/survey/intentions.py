@@ -4,8 +4,6 @@ Both are options of the cluster, so every node has them. During a change of host
 waits for the tool instead of following that slot. Apart from that, the nodes do not act on them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -54,7 +52,7 @@ def unfinished_change(seen: Survey) -> Change | None:
 async def store(places: Sequence[Address], values: Mapping[str, str], access: Access) -> bool:
     """Set options for the cluster of these nodes, and return whether it has them now.
 
-    That is impossible with Redis, if all nodes run a version before 0.9.0, or if this user may not run CONFIG.
+    That is impossible with Redis, or if this user may not run CONFIG.
     """
 
     async def read(place: Address) -> dict[str, str]:

@@ -1,14 +1,14 @@
 """What a survey has learned about each node. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import ClassVar, Literal, TypeAlias
+from typing import ClassVar, Literal
 
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.phases import Phase, ReasonCode
+from shardkv.cluster.quorum.agreement import NoQuorum
+from shardkv.persist.losses import Persistence
 
 from ..address import Address
 from .view import NodeLine
@@ -52,11 +52,12 @@ class SilentNode(_ListedNode):
     is_stopping: ClassVar[Literal[False]] = False
     is_unconfirmed: ClassVar[Literal[False]] = False
     lacks_replicas: ClassVar[Literal[False]] = False
+    has_disk_fault: ClassVar[Literal[False]] = False
+    write_refusal: ClassVar[str] = ""
 
     failure: str  #: why it could not be asked
     sign_of_life: SignOfLife | None = None
     refuses_tool: bool = False  #: its ``failure`` is an error reply
-    not_ready: str = ""  #: why it holds its replies until it can write its files
     is_address_taken: bool = False  #: another node answers at its address now
     former_address: Address | None = None  #: where it was, if another node has answered there
 
@@ -69,16 +70,6 @@ class SilentNode(_ListedNode):
     def zone(self) -> str:
         """Its zone is unknown, so it counts as a node without one."""
         return ""
-
-    @property
-    def has_disk_fault(self) -> bool:
-        """Whether it has answered PING with MISCONF."""
-        return bool(self.not_ready)
-
-    @property
-    def write_refusal(self) -> str:
-        """Why it is known to refuse writes, or an empty string."""
-        return self.not_ready
 
     @property
     def state(self) -> str:
@@ -115,10 +106,14 @@ class AnsweringNode(_ListedNode):
     version: str | None = None  #: shardkv's, or else the server's name and version
     endpoint_port: int = 0
     quorum: bool = False  #: it has ``durability quorum``
+    no_quorum: NoQuorum | None = None  #: why it has not, if it says
+    persistence: Persistence | None = None  #: Redis does not say
+    history_since: int | None = None  #: the first Unix second whose data it can rebuild
     outside_set: bool = False
-    phase: Phase | None = None  #: Redis and the oldest versions of shardkv do not say
-    not_ready: str = ""  #: why it does not answer as its role requires; versions before 0.5.0 (9e05262b) do not say
+    phase: Phase | None = None  #: Redis does not say
+    not_ready: str = ""  #: why it does not answer as its role requires
     standby: bool = False
+    may_be_forced: bool = False  #: FORCE can promote this replica, even if it is outside the set
     zone: str = ""  #: its ``availability-zone``
     min_replicas: int = 0  #: its ``min-replicas-to-write``, if that is in force
     certificates: tuple[tuple[str, int], ...] = ()  #: for "server", "client" and "ca", the seconds until it expires
@@ -128,24 +123,21 @@ class AnsweringNode(_ListedNode):
     doubts: tuple[tuple[str, str], ...] = ()  #: ranges of slots that it has offered, each with its silent target's id
     save_failed: bool = False  #: its last snapshot has failed
     followers: tuple[Address, ...] = ()  #: whatever replicates from it, whether or not that is a member
-    # Versions before 0.9.0 report none of the following.
     last_write: Position | None = None
     wanted_replicas: int = 0  #: its ``cluster-replicas``
     host_change: str = ""  #: its ``cluster-host-change``
     voters_record_sets: bool = False  #: quorum durability needs only most voters, and not most nodes
-    # Versions before 0.10.0 report none of the following.
     given_up: frozenset[str] = frozenset()  #: the ids that it keeps out of the cluster
     has_rolled_back_primary: bool = False
     has_data_of_another_shard: bool = False  #: it is a replica that has changed its shard, and awaits its full sync
     refuses_full_sync: bool = False
     is_replaced: bool = False  #: it is a primary that knows of its successor, but cannot follow it
     replaced_data: tuple[str, ...] = ()  #: the folders in its ``dir`` with its files from before a sync or a reset
-    no_copy_because: str = ""  #: why it is a replica without a whole copy of its shard; since 0.11.0
-    # For all versions:
+    no_copy_because: str = ""  #: why it is a replica without a whole copy of its shard
     not_ready_code: ReasonCode = ReasonCode.NONE
     not_ready_nodes: tuple[str, ...] = ()  #: the ids that its reason is about
     ip: str = ""  #: the IP address at which it has answered, also if ``address`` has a host name
-    nodes_conf_error: str = ""  #: why it cannot write its nodes.conf; versions before 0.10.0 do not say
+    nodes_conf_error: str = ""  #: why it cannot write its nodes.conf
 
     @property
     def lacks_replicas(self) -> bool:
@@ -217,7 +209,7 @@ class AnsweringNode(_ListedNode):
         return "not ready" if self.not_ready and self.line.slots else "ok"
 
 
-NodeReport: TypeAlias = AnsweringNode | SilentNode
+type NodeReport = AnsweringNode | SilentNode
 
 
 @dataclass(frozen=True, slots=True)

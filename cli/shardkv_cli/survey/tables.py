@@ -1,8 +1,7 @@
 """The nodes of a survey as a table, and as JSON documents."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
+from datetime import datetime
 from typing import Any
 
 from ..fitting import Column, FittingTable
@@ -32,6 +31,7 @@ def nodes_table(nodes: Sequence[NodeReport], title: str | None = None) -> Fittin
     offsets = {name: node.offset for name, node in answering.items()}
     heads = {node.line.id: node for node in nodes if node.line.is_primary}
     durability = [durability_of(node, heads.get(node.line.primary or "")) for node in nodes]
+    histories = [history_of(node, nodes) for node in nodes]
     lines = [node.line for node in nodes]
 
     def told(value_of: Callable[[AnsweringNode], Any], shown: Callable[[Any], str] = str) -> list[str]:
@@ -52,6 +52,7 @@ def nodes_table(nodes: Sequence[NodeReport], title: str | None = None) -> Fittin
             Column("ops/s", told(lambda node: node.operations), rank=5, right=True),
             Column("lag", [lag_of(node, offsets.get(node.line.primary or "")) for node in nodes], rank=2, right=True),
             *([Column("durability", durability)] if any(durability) else []),
+            *([Column("history since", histories, rank=3)] if any(histories) else []),
             # During an upgrade the versions are the last to be dropped from a narrow table.
             Column("version", versions, rank=1 if len(set(versions) - {""}) > 1 else 2),
             Column("flags", list(map(flags_of, nodes)), rank=3),
@@ -100,6 +101,13 @@ def durability_of(node: NodeReport, primary: NodeReport | None) -> str:
     return "in sync" if node.is_in_sync_with(primary) else "not in sync"
 
 
+def history_of(primary: NodeReport, nodes: Sequence[NodeReport]) -> str:
+    """How far back any node of a primary's shard reaches, in local time."""
+    shard = (node for node in nodes if primary.line.slots and primary.line.id in (node.line.id, node.line.primary))
+    since = min((node.history_since for node in shard if node.failure is None and node.history_since), default=None)
+    return "" if since is None else str(datetime.fromtimestamp(since))
+
+
 def node_document(node: NodeReport) -> dict[str, Any]:
     """One node as a JSON document."""
     line = node.line
@@ -123,6 +131,7 @@ def node_document(node: NodeReport) -> dict[str, Any]:
         "durability": told.durability,
         "in_sync": list(told.in_sync),
         "standby": told.standby,
+        "history_since": told.history_since,
         "voter": node.votes,
         "zone": node.zone,
         "certificates_expire_in_seconds": dict(told.certificates),

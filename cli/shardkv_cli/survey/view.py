@@ -1,11 +1,9 @@
 """Parses the replies of CLUSTER NODES, CLUSTER INFO and INFO. No I/O."""
 
-from __future__ import annotations
-
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
-from shardkv.moved import keep_old_names
+from shardkv.cluster.topology.node_lines import NodeFields
 
 from ..address import Address
 from ..slots import count_slots
@@ -14,24 +12,8 @@ BUS_OFFSET = 10000
 
 
 @dataclass(frozen=True, slots=True)
-class NodeLine:
-    """One line of CLUSTER NODES.
-
-    ``primary`` is the id that a replica follows, None for a primary. ``slots`` are inclusive ranges. ``migrating`` and
-    ``importing`` (slot -> the other node's id) are known only in a node's own line.
-    """
-
-    id: str
-    host: str
-    port: int
-    bus_port: int
-    flags: tuple[str, ...]
-    primary: str | None
-    epoch: int
-    connected: bool
-    slots: tuple[tuple[int, int], ...]
-    migrating: tuple[tuple[int, str], ...] = ()
-    importing: tuple[tuple[int, str], ...] = ()
+class NodeLine(NodeFields):
+    """One line of CLUSTER NODES, with what the tool reads from it."""
 
     @property
     def address(self) -> Address:
@@ -42,11 +24,6 @@ class NodeLine:
     def myself(self) -> bool:
         """Whether this is the line of the node that was asked."""
         return "myself" in self.flags
-
-    @property
-    def is_primary(self) -> bool:
-        """Whether the node has (or may have) slots of its own."""
-        return "master" in self.flags
 
     @property
     def joined(self) -> bool:
@@ -75,45 +52,11 @@ def parse_nodes(text: str) -> tuple[NodeLine, ...]:
 
 
 def parse_node(line: str) -> NodeLine:
-    """One line: ``<id> <ip>:<port>@<bus>[,hostname...] <flags> <primary> <ping> <pong> <epoch> <link> <slots...>``."""
-    words = line.split()
-    if len(words) < 8:
-        raise ValueError(f"not a line of CLUSTER NODES: {line!r}")
-    endpoint = words[1].split(",", 1)[0]
-    place, _, bus = endpoint.partition("@")
-    host, _, port = place.rpartition(":")
-    ranges: list[tuple[int, int]] = []
-    migrating: list[tuple[int, str]] = []
-    importing: list[tuple[int, str]] = []
-    for word in words[8:]:
-        if word.startswith("["):
-            slot, arrow, other = partition_open_slot(word.strip("[]"))
-            (migrating if arrow == "->-" else importing).append((slot, other))
-        else:
-            first, _, last = word.partition("-")
-            ranges.append((int(first), int(last or first)))
-    return NodeLine(
-        id=words[0],
-        host=host.strip("[]"),
-        port=int(port),
-        bus_port=int(bus or 0),
-        flags=tuple(words[2].split(",")),
-        primary=None if words[3] == "-" else words[3],
-        epoch=int(words[6]),
-        connected=words[7] == "connected",
-        slots=tuple(ranges),
-        migrating=tuple(migrating),
-        importing=tuple(importing),
-    )
-
-
-def partition_open_slot(word: str) -> tuple[int, str, str]:
-    """``5061->-<id>`` (migrating to) or ``5061-<-<id>`` (importing from) as slot, arrow, id."""
-    for arrow in ("->-", "-<-"):
-        slot, found, other = word.partition(arrow)
-        if found:
-            return int(slot), arrow, other
-    raise ValueError(f"not an open slot of CLUSTER NODES: {word!r}")
+    """One line of CLUSTER NODES. Raises ValueError."""
+    try:
+        return NodeLine.parse(line)
+    except ValueError as fault:
+        raise ValueError(f"not a line of CLUSTER NODES ({fault}): {line!r}") from None
 
 
 def parse_info(text: str) -> dict[str, str]:
@@ -126,7 +69,7 @@ def parse_info(text: str) -> dict[str, str]:
     return fields
 
 
-def key_counts(info: dict[str, str]) -> dict[int, int]:
+def key_counts(info: Mapping[str, str]) -> dict[int, int]:
     """The number of keys of each database in INFO's keyspace section."""
     return {
         int(name[2:]): int(dict(pair.split("=", 1) for pair in value.split(",")).get("keys", "0"))
@@ -135,7 +78,7 @@ def key_counts(info: dict[str, str]) -> dict[int, int]:
     }
 
 
-def keys_in(info: dict[str, str]) -> int:
+def keys_in(info: Mapping[str, str]) -> int:
     """The total number of keys in INFO's keyspace section."""
     return sum(key_counts(info).values())
 
@@ -146,6 +89,3 @@ Signature = tuple[tuple[str, str, tuple[tuple[int, int], ...]], ...]
 def signature(lines: Iterable[NodeLine]) -> Signature:
     """What nodes must share to agree: every full member, its primary, its slots; neither order nor epochs."""
     return tuple(sorted((line.id, line.primary or "", tuple(sorted(line.slots))) for line in lines if line.joined))
-
-
-keep_old_names(__name__, "shardkv_cli.slots")

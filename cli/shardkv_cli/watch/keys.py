@@ -1,7 +1,5 @@
 """``shardkv-admin bigkeys`` and ``hotkeys``: the keys that take the most memory, and those that are used the most."""
 
-from __future__ import annotations
-
 import heapq
 from collections import defaultdict
 from collections.abc import Sequence
@@ -9,6 +7,9 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 import click
+
+from shardkv.utf8 import to_bytes
+from shardkv.values.globs import glob
 
 from ..access import Access, access_options, json_option
 from ..address import Address, address_word
@@ -18,6 +19,7 @@ from ..files.rdb_list import key_fields
 from ..files.rdb_walk import readable
 from ..fitting import Column, FittingTable
 from ..render import emit, errors_as_json, show, show_bytes
+from .measuring import counts_uses, measure, should_measure
 from .walk import Page, Route, answered, nodes_to_walk, walk, walk_options
 
 #: The length command for each type.
@@ -35,17 +37,19 @@ LENGTH: Final = {
 
 @dataclass(frozen=True, slots=True)
 class Found:
-    """A key with what it is ranked by: bytes of memory, or how often it is used."""
+    """A key with what it is ranked by: bytes of memory, how often it is used, or microseconds of CPU time."""
 
     rank: int
     database: int
     key: bytes
     node: Address
     type: str = ""
+    is_measured: bool = False  #: by HOTKEYS, which reports CPU time and no database
 
 
 class Highest:
-    """The top N keys, without the duplicates that SCAN may return."""
+    """The top N keys, each with its highest rank. SCAN may repeat a key, and HOTKEYS also has it on a node that only
+    forwards its requests."""
 
     def __init__(self, limit: int) -> None:
         self._limit = limit
@@ -54,7 +58,7 @@ class Highest:
 
     def add(self, found: Found) -> None:
         """Keep a key if it ranks in the top N."""
-        if found.rank < self._least:
+        if found.rank < max(self._least, self._found.get((found.database, found.key), found).rank):
             return
         self._found[found.database, found.key] = found
         if len(self._found) >= 4 * self._limit:
@@ -186,36 +190,72 @@ async def lengths(found: Sequence[Found], access: Access) -> dict[Found, int | N
 @click.command("hotkeys")
 @click.argument("address", type=address_word, metavar="HOST:PORT")
 @walk_options
+@click.option(
+    "--duration",
+    type=click.IntRange(1, 3600),
+    default=3,
+    show_default=True,
+    metavar="SECONDS",
+    help="How long HOTKEYS measures.",
+)
 @access_options
 @json_option
-def hotkeys(address: Address, limit: int, access: Access, as_json: bool, **route: Any) -> None:
+def hotkeys(address: Address, limit: int, duration: int, access: Access, as_json: bool, **route: Any) -> None:
     """Show the keys that are used the most, in the cluster of HOST:PORT or in a standalone server.
 
-    Needs an LFU maxmemory-policy. Shows the LFU counter, which grows logarithmically with use, up to 255, and decays
-    over time. Scans all keys, no faster than --rate. Exit code 1 if a node could not be scanned completely.
+    Measures the CPU time of each key with HOTKEYS, which slows the nodes meanwhile and reports at most 64 keys of each.
+    If all nodes have an LFU maxmemory-policy, it scans their keys instead, no faster than --rate, and shows the LFU
+    counter. That grows logarithmically with use, up to 255, and decays over time. Exit code 1 if a node is missing from
+    the result.
     """
     with errors_as_json(as_json, command="hotkeys", address=str(address)):
-        found, walked = run(lambda: most_used(address, access, Route(**route), limit, quiet=as_json))
+        found, walked = run(lambda: most_used(address, access, Route(**route), limit, duration, quiet=as_json))
         refuse_if_none(walked)
     if as_json:
         emit(
             {
                 "command": "hotkeys",
                 "address": str(address),
-                "keys": [{**row_of(one), "frequency": one.rank} for one in found],
+                "keys": [{**row_of(one), "cpu_us" if one.is_measured else "frequency": one.rank} for one in found],
                 "nodes": nodes_document(walked),
             }
         )
+    elif found:
+        title = "CPU time" if found[0].is_measured else "frequency"
+        show(keys_table(found, Column(title, [use_of(one) for one in found], right=True)))
     else:
-        show(keys_table(found, Column("frequency", [str(one.rank) for one in found], right=True)))
+        show("No key was found in use.")
     exit_on_failures(walked, as_json)
 
 
+def use_of(found: Found) -> str:
+    """A hot key's CPU time or LFU counter, as text."""
+    return f"{found.rank / 1000:.1f} ms" if found.is_measured else str(found.rank)
+
+
 async def most_used(
-    address: Address, access: Access, route: Route, limit: int, *, quiet: bool
+    address: Address, access: Access, route: Route, limit: int, seconds: int, *, quiet: bool
 ) -> tuple[list[Found], dict[Address, int | Failure]]:
-    """The most used keys in descending order, and each node's scan result. Raises Failure."""
+    """The most used keys in descending order, and each node's number of keys or its error. ``seconds`` is the time for
+    a measurement. Raises Failure."""
     hottest = Highest(limit)
+    matches = glob(to_bytes("*" if route.match is None else route.match))
+
+    async def measure_node(node: Address) -> int:
+        busiest = [(key, time) for key, time in await measure(node, access, seconds) if matches(key)]
+        for key, microseconds in busiest:
+            hottest.add(Found(microseconds, 0, key, node, is_measured=True))
+        return len(busiest)
+
+    def require_counters(node: Address, info: dict[str, str]) -> None:
+        if not counts_uses(info):
+            refusing = node if node in refusals else min(refusals, default=None)
+            raise Failure(
+                f"{node} does not count how often keys are used, because its maxmemory-policy is "
+                f"{info.get('maxmemory_policy', 'unknown')}. After CONFIG SET maxmemory-policy allkeys-lfu (or "
+                "volatile-lfu), on each node, it counts from then on; this also changes which keys are evicted"
+                + (f". HOTKEYS needs no such policy, but {refusing} answered: {refusals[refusing]}" if refusing else "")
+            )
 
     async def look(client: Client, page: Page) -> None:
         replies = await client.many([("OBJECT", "FREQ", key) for key in page.keys])
@@ -224,19 +264,12 @@ async def most_used(
                 hottest.add(Found(uses, page.database, key, page.node))
 
     nodes = await nodes_to_walk(address, access, route.alone)
-    walked = await walk(nodes, access, route, counts_uses, look, quiet=quiet)
+    measures, refusals = await should_measure(nodes, access)
+    if measures:
+        walked = dict(zip(nodes, await each(nodes, measure_node), strict=True))
+    else:
+        walked = await walk(nodes, access, route, require_counters, look, quiet=quiet)
     return hottest.ranked(), walked
-
-
-def counts_uses(node: Address, info: dict[str, str]) -> None:
-    """Raises Failure for a node that does not count how often its keys are used."""
-    policy = info.get("maxmemory_policy", "")
-    if "lfu" not in policy:
-        raise Failure(
-            f"{node} does not count how often keys are used, because its maxmemory-policy is {policy or 'unknown'}. "
-            "After CONFIG SET maxmemory-policy allkeys-lfu (or volatile-lfu), on each node, it counts from then on; "
-            "this also changes which keys are evicted"
-        )
 
 
 # ---- what both show
@@ -257,11 +290,11 @@ def keys_table(found: Sequence[Found], *columns: Column) -> FittingTable:
 
 def row_of(found: Found) -> dict[str, Any]:
     """The key as a JSON document."""
-    return {**key_fields(found.key), "db": found.database, "node": str(found.node)}
+    return {**key_fields(found.key), "db": None if found.is_measured else found.database, "node": str(found.node)}
 
 
 def nodes_document(walked: dict[Address, int | Failure]) -> dict[str, Any]:
-    """Each node's number of scanned keys, or its error."""
+    """Each node's number of keys, or its error."""
     return {
         str(node): {"error": result.message} if isinstance(result, Failure) else {"keys": result}
         for node, result in walked.items()

@@ -1,14 +1,12 @@
 """Polls all nodes of a cluster over persistent connections. An unresponsive node does not block the others: it is
 recorded as a Failure and retried at the next poll."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 import trio
 
@@ -20,8 +18,6 @@ from ..exits import Failure
 from ..server_texts import Error, says
 from ..survey.asking import read_view
 from ..survey.view import NodeLine, parse_info, parse_nodes
-
-T = TypeVar("T")
 
 #: Larger clusters are not checked for open slots, since that needs CLUSTER NODES from every node.
 OPEN_SLOTS_MAX = 100
@@ -158,7 +154,7 @@ class Observer:
             before,
         )
 
-    async def _bounded(self, address: Address, work: Callable[[Client], Awaitable[T]]) -> T:
+    async def _bounded[T](self, address: Address, work: Callable[[Client], Awaitable[T]]) -> T:
         """Run a request on a node with a timeout. After a Failure the node is reconnected."""
         try:
             with trio.fail_after(self._patience):

@@ -1,7 +1,5 @@
 """``shardkv-admin top``: the whole cluster live on a terminal."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import AsyncIterator, Callable
 
@@ -21,7 +19,8 @@ from .top_view import LISTED, ORDERS, DisplayOptions, body, document, head, line
 from .walk import Route
 
 HOT_KEYS = "h"
-PAUSE_SECONDS = 5.0  # between two scans of all keys
+PAUSE_SECONDS = 5.0  # between two searches for hot keys
+MEASURING_SECONDS = 1  # HOTKEYS slows the nodes
 
 
 @click.command("top")
@@ -118,7 +117,7 @@ class Watch:
             self._draw()
 
     def _toggle(self, nursery: trio.Nursery) -> None:
-        """Start or stop the scan for hot keys."""
+        """Start or stop the search for hot keys."""
         self._no_hot_keys = self._options.remark = ""
         if self._options.hot is None:
             self._options.hot = ()
@@ -129,12 +128,14 @@ class Watch:
             self._options.hot = None
 
     async def _find_hot_keys(self, scope: trio.CancelScope) -> None:
-        """Scan all keys repeatedly."""
+        """Search for hot keys repeatedly."""
         with scope:
             while True:
                 address = next((one.node.address for one in self._seen.nodes if not one.trouble), self._address)
                 try:
-                    found, walked = await most_used(address, self._access, Route(), LISTED, quiet=True)
+                    found, walked = await most_used(
+                        address, self._access, Route(), LISTED, MEASURING_SECONDS, quiet=True
+                    )
                     refuse_if_none(walked)
                 except Failure as failure:
                     self._no_hot_keys = self._options.remark = failure.message

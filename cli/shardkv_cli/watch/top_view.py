@@ -1,7 +1,5 @@
 """What ``top`` shows: an overview as lines for a terminal of any size, and as JSON."""
 
-from __future__ import annotations
-
 import io
 import time
 from collections.abc import Callable, Sequence
@@ -16,7 +14,7 @@ from ..files.rdb_walk import readable
 from ..fitting import Column, FittingTable
 from ..render import show_bytes, show_count, show_microseconds
 from ..slots import SLOTS
-from .keys import Found
+from .keys import Found, use_of
 from .overview import NodeRates, Overview, Shard
 
 #: The shard sort orders, by key press.
@@ -119,7 +117,7 @@ def body(seen: Overview, options: DisplayOptions, room: int, listed: int, width:
     if options.hot is not None:
         parts += ["", Text("hot keys" if options.hot else "hot keys: none yet", style="bold")]
         for key in options.hot[:listed]:
-            parts.append(cut(Text(f"{key.rank:>7}  {key.node}  {readable(key.key)}"), width))
+            parts.append(cut(Text(f"{use_of(key):>9}  {key.node}  {readable(key.key)}"), width))
     if seen.slow:
         parts += ["", Text("slow commands", style="bold")]
         for node, entry in seen.slow[:listed]:

@@ -1,10 +1,8 @@
 """Scans all keys of a cluster or node at a limited rate, and queries each."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 import trio
@@ -18,8 +16,6 @@ from ..exits import Failure
 from ..render import Progress
 from ..survey.asking import read_view
 from ..survey.view import keys_in, parse_info
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 #: Errors for a key whose slot moved after SCAN returned it. The scan of its new node returns it too.
 ELSEWHERE = ("MOVED", "ASK", "TRYAGAIN")
@@ -48,7 +44,7 @@ class Page:
     passed: int  #: keys examined, including those that did not match the pattern
 
 
-def walk_options(command: F) -> F:
+def walk_options[F: Callable[..., Any]](command: F) -> F:
     """Adds the options that make a ``Route``; the command gets them as they are."""
     for option in reversed(
         (

@@ -1,12 +1,10 @@
 """Accepts client connections, or refuses them with an error."""
 
-from __future__ import annotations
-
 import errno
 import socket
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from shardkv.resp.parser import RequestParser
 from shardkv.state.mode import Mode
@@ -25,8 +23,8 @@ if TYPE_CHECKING:
 
     from .tls import SecureSocket
 
-    Welcome: TypeAlias = Callable[[socket.SocketType], SecureSocket]
-    Door: TypeAlias = Callable[[socket.socket, tuple[str, int]], None]
+    type Welcome = Callable[[socket.SocketType], SecureSocket]
+    type Door = Callable[[socket.socket, tuple[str, int]], None]
 
 #: How long accepting pauses when the process is out of file descriptors.
 ACCEPT_REST_SECONDS: Final = 0.1

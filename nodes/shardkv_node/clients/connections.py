@@ -1,7 +1,5 @@
 """The table of client connections: registration with the poller, output limits, idle timeouts, closing."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
@@ -201,6 +199,7 @@ class Connections:
         self._stats.count_error("ERR")
         session.out.append(b"-ERR internal error\r\n")
         session.close_after_reply = True
+        session.refresh()
 
     def abort(self, connection: Connection, error: BaseException) -> None:
         """Log the exception and close the client at once. Other clients are not affected."""

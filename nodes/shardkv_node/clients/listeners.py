@@ -1,7 +1,5 @@
 """Listening sockets: TCP addresses and a unix socket, with Redis's notation for ``bind``."""
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil
@@ -11,10 +9,13 @@ from collections.abc import Callable, Sequence
 from functools import cache, partial
 from typing import TYPE_CHECKING
 
+from ..process.resolver import is_address
+
 if TYPE_CHECKING:
     from shardkv.config import Config
 
 _UNAVAILABLE = (errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT, errno.ENOPROTOOPT, errno.EPROTONOSUPPORT)
+_ALL = {"*": (socket.AF_INET, "0.0.0.0"), "::*": (socket.AF_INET6, "::")}
 
 
 class ListenFault(Exception):
@@ -30,11 +31,12 @@ def listen_tcp(addresses: Sequence[str], port: int, backlog: int) -> list[socket
     may be none. Raises ListenFault."""
     made: list[socket.socket] = []
     try:
-        for address in addresses:
+        # An address goes before the names, which may stand for it too.
+        for address in sorted(addresses, key=lambda word: _is_name(word.removeprefix("-"))):
             optional = address.startswith("-")
             host = address[1:] if optional else address
             try:
-                made.append(_listen_one(host, port, backlog))
+                _listen_on_host(host, port, backlog, made)
             except OSError as error:
                 if optional and error.errno in _UNAVAILABLE:
                     continue
@@ -52,22 +54,42 @@ def listen_tcp(addresses: Sequence[str], port: int, backlog: int) -> list[socket
 
 
 @cache
-def resolve(host: str) -> tuple[socket.AddressFamily, str]:
-    """Return the family and address for a word of ``bind``. The result is cached, because the node reopens ports by
-    itself, and must not wait for a name server then. Raises OSError."""
-    if host == "*":
-        return socket.AF_INET, "0.0.0.0"
-    if host == "::*":
-        return socket.AF_INET6, "::"
+def resolve(host: str) -> tuple[tuple[socket.AddressFamily, str], ...]:
+    """Return the first address of each family for a word of ``bind``. The result is cached, because the node reopens
+    ports by itself, and must not wait for a name server then. Raises OSError."""
     try:
-        family, *_, resolved = socket.getaddrinfo(host, 0, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)[0]
+        found = socket.getaddrinfo(host, 0, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
     except ValueError as error:
         raise OSError("not a valid address or host name") from error
-    return family, str(resolved[0])
+    first: dict[socket.AddressFamily, str] = {}
+    for family, *_, resolved in found:
+        first.setdefault(family, str(resolved[0]))
+    return tuple(first.items())
 
 
-def _listen_one(host: str, port: int, backlog: int) -> socket.socket:
-    family, where = resolve(host)
+def _is_name(host: str) -> bool:
+    return host not in _ALL and not is_address(host)
+
+
+def _listen_on_host(host: str, port: int, backlog: int, made: list[socket.socket]) -> None:
+    """Add a listener for each address of a host that this machine has. A name skips those that are covered already.
+    Raises OSError if the machine has none of them, or if one is in use."""
+    addresses = (_ALL[host],) if host in _ALL else resolve(host)
+    covered = {(sock.family, sock.getsockname()[0]) for sock in made} if _is_name(host) else set()
+    missing: list[OSError] = []
+    for family, where in addresses:
+        if covered.isdisjoint([(family, where), *(each for each in _ALL.values() if each[0] == family)]):
+            try:
+                made.append(_listen_one(family, where, port, backlog))
+            except OSError as error:
+                if error.errno not in _UNAVAILABLE:
+                    raise
+                missing.append(error)
+    if len(missing) == len(addresses):
+        raise missing[0]
+
+
+def _listen_one(family: socket.AddressFamily, where: str, port: int, backlog: int) -> socket.socket:
     sock = socket.socket(family, socket.SOCK_STREAM)
     try:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

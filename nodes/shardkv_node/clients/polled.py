@@ -1,17 +1,14 @@
 """Waiting in a task for a non-blocking socket that is otherwise used without trio."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from socket import socket
-from typing import TypeAlias
 
 import trio
 
 from .tls import SecureSocket
 
 #: A non-blocking socket: plain, or inside TLS.
-Polled: TypeAlias = socket | SecureSocket
+type Polled = socket | SecureSocket
 
 
 async def receive(sock: Polled, most: int) -> bytes:

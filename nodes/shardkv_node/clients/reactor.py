@@ -8,8 +8,6 @@ It only yields when another task has something to do (``other_tasks.py``). Perio
 called between two rounds, without yielding.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -63,6 +61,18 @@ class Committer(Protocol):
         """Write what has been recorded."""
 
 
+class Syncer(Protocol):
+    """The node's ``AofSyncer``."""
+
+    is_due: bool
+
+    def start(self) -> bool:
+        """Begin the sync that is due. Returns whether it has already ended."""
+
+    def finish(self) -> None:
+        """Take the result of a sync."""
+
+
 class Reactor:
     """Serves all clients. ``log(level, text)`` writes a line."""
 
@@ -78,6 +88,8 @@ class Reactor:
         self.record_slow_command = self._sender.record_slow_command
         self._woken, self._postponed = connections.woken, connections.postponed
         self._callbacks: dict[int, Callable[[], None]] = {}  #: for descriptors other than clients and listeners
+        self._syncer: Syncer | None = None
+        self._syncer_fd = -1
         self._stream = engine.replication.history.stream.pieces  #: writes not yet sent to replicas
         self.send_forwarded: Callable[[], None] | None = None  #: sends the requests that are forwarded to other nodes
         self.on_turn: Callable[[], object] = tuple  #: is called whenever the loop has come round
@@ -128,6 +140,11 @@ class Reactor:
         return len(self._connections.by_fd)
 
     @property
+    def holds_replies(self) -> bool:
+        """Whether a reply waits for replicas or for the disk."""
+        return bool(self._sender.held.queue)
+
+    @property
     def has_woken(self) -> bool:
         """Whether a session waits for ``flush_woken``."""
         return bool(self._woken)
@@ -137,6 +154,22 @@ class Reactor:
         self._sender.commit = None if aof is None else aof.commit
         if self.rounds is not None:
             self.rounds.commit_to(aof)
+
+    def sync_with(self, syncer: Syncer) -> None:
+        """Begin the syncs of the AOF between rounds, so that each covers all writes that have arrived."""
+        self._syncer = syncer
+        if self.rounds is not None:
+            self.rounds.syncer = syncer
+
+    def await_syncs_at(self, fd: int) -> None:
+        """This descriptor becomes readable when a sync has ended; -1 takes that back. Raises OSError."""
+        if fd < 0:
+            self._poller.unregister(self._syncer_fd)
+        else:
+            self._poller.register(fd, READ)
+        self._syncer_fd = fd
+        if self.rounds is not None:
+            self.rounds.syncer_fd = fd
 
     def check_lease_with(self, check: Callable[[], None]) -> None:
         """Call this function before each round's replies are sent."""
@@ -246,8 +279,11 @@ class Reactor:
         return active
 
     def wake_jobs(self) -> None:
-        """The compiled rounds have run Python code, have received much, or have held a reply for long."""
+        """The compiled rounds have run Python code, have received much, have held a reply for long, or have seen a sync
+        end that concerns a job."""
         self._connections.wake_jobs()
+        if self.rounds is not None:
+            self.rounds.forget_deadline()
 
     def seconds_to_deadline(self) -> float:
         """Until the engine or another task is due, while those are watched."""
@@ -277,6 +313,8 @@ class Reactor:
         until = stopwatch() + seconds
         while True:
             served = self._serve(0.0 if self._postponed else wait, until)
+            if self._syncer is not None and self._syncer.is_due:
+                self.end_round()
             if self._postponed:
                 self._engine.time.begin(unix_ms())
                 self._reader.serve_postponed()
@@ -302,6 +340,9 @@ class Reactor:
 
     def handle(self, fd: int, bits: int) -> None:
         """Handle a descriptor's events."""
+        if fd == self._syncer_fd and self._syncer is not None:
+            self._syncer.finish()
+            return
         connection = self._connections.by_fd.get(fd)
         if connection is None or not connection.session.is_replica:
             self._connections.wake_jobs()
@@ -353,6 +394,8 @@ class Reactor:
             if self.transactions is not None:
                 self.transactions.send()
         self._sender.end_round(replicated)
+        if self._syncer is not None and self._syncer.is_due and self._syncer.start():
+            self._end_round()
 
     # ---- other tasks
 

@@ -1,7 +1,5 @@
 """Reads requests from clients and runs them: on the fast path if it accepts the session, else through the parser."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, cast
@@ -216,6 +214,7 @@ class Reader:
             self._stats.count_error("ERR")
             session.out.append(encode(ReplyError(f"ERR {fault}"), session.resp3))
             session.close_after_reply = True
+            session.refresh()
 
     # ---- requests that wait in their session
 

@@ -7,17 +7,23 @@ cimport cython
 from libc.errno cimport EAGAIN, errno
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcpy
+from posix.time cimport CLOCK_BOOTTIME
 from posix.unistd cimport close, read
 
 from .system cimport (
     EPOLLET, EPOLLIN, EPOLLRDHUP, EPOLL_CLOEXEC, EPOLL_CTL_ADD, EPOLL_CTL_DEL, EPOLL_CTL_MOD, MSG_DONTWAIT,
-    MSG_NOSIGNAL, SHUT_RDWR, epoll_create1, epoll_ctl, epoll_event, epoll_wait, ioctl, recv, send, shutdown,
+    MSG_NOSIGNAL, SHUT_RDWR, clock_seconds, epoll_create1, epoll_ctl, epoll_event, epoll_wait, ioctl, recv, send,
+    shutdown,
 )
 
 import os
 import queue
 import struct
 import threading
+
+from .connections import LINGER_SECONDS
+
+cdef double LINGER = LINGER_SECONDS
 
 cdef extern from "<sys/epoll.h>" nogil:
     const unsigned int EPOLLOUT, EPOLLHUP, EPOLLERR
@@ -58,6 +64,7 @@ cdef struct Pair:
     bint in_flight  #: The front's host may not have acknowledged all that was sent to it.
     bint draining  #: The front has closed, and the client's host has yet to acknowledge some replies.
     int undelivered  #: The bytes of those replies at the last ``close_dead``.
+    double moved_at  #: When that number last changed.
     Pair *before
     Pair *after
 
@@ -81,10 +88,13 @@ cdef int unacknowledged(End *end) noexcept nogil:
 
 
 cdef bint is_drained(Pair *pair) noexcept nogil:
-    """Whether the client has all replies, or has taken none since the last call."""
+    """Whether the client has all replies, or has taken none for ``LINGER_SECONDS``."""
     cdef int before = pair.undelivered
+    cdef double now = clock_seconds(CLOCK_BOOTTIME)
     pair.undelivered = unacknowledged(&pair.client)
-    return pair.undelivered in (0, before)
+    if pair.undelivered != before:
+        pair.moved_at = now
+    return not pair.undelivered or now >= pair.moved_at + LINGER
 
 
 cdef bint is_dead(Pair *pair, unsigned int patience_ms) noexcept nogil:
@@ -229,7 +239,13 @@ cdef class ThreadPipes:
 
     cdef void handle(self, End *end, unsigned int events) noexcept nogil:
         cdef Pair *pair = end.pair
-        if pair.closed or pair.draining:
+        if pair.closed:
+            return
+        if pair.draining:
+            if end == &pair.client and events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR):
+                while recv(end.fd, self.piece, PIECE, MSG_DONTWAIT) > 0:
+                    pass  # Without unread input, and with no more to come, closing discards no reply.
+                self.close_pair(pair)
             return
         pair.in_flight = True
         end.hung_up |= events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR) != 0

@@ -1,15 +1,20 @@
 from shardkv.engine.engine import Engine
 from shardkv.engine.fast_path.core import FastPath
+from shardkv.persist.aof.checksums import RunningChecksum
 from shardkv.state.session import Session
 
 from .connection import Connection
 from .other_tasks import OtherTasks
+
+def take_annotated(checksum: RunningChecksum, records: list[bytes]) -> bytes: ...
 
 class Rounds:
     crowded: bool
     ends_after_request: bool
     wait: float
     round_seconds: float
+    syncer: object
+    syncer_fd: int
     tasks_have_io: bool
     threaded: int
     def __init__(

@@ -39,14 +39,15 @@ from .system cimport (
 
 from shardkv.engine.fast_path.replication import aof_marks
 from shardkv.observation.wait_histogram import BOUNDS
-from shardkv.persist.aof.checksums import FACTOR, RunningChecksum
-from shardkv.persist.aof.flushing import ALWAYS, Flushing
+from shardkv.persist.aof.checksums import ANNOTATION_MAX, FACTOR, RunningChecksum
+from shardkv.persist.aof.flushing import EVERYSEC, Flushing
 from shardkv.persist.aof.state import AofState
 from shardkv.replication.replica import ReplicaLink
 from shardkv.state.batch_time import BatchTime
 from shardkv.state.client_pause import FOREVER
 from shardkv.state.replication.held_replies import ReadReply, read_reply, revealed_in
 from shardkv.state.replication.quorum_acks import QuorumAcks
+from shardkv.state.replication.synced_writes import SyncedWrites
 from shardkv.state.replication.upstream import Upstream
 from shardkv.state.session import Session
 from shardkv.state.sharding.locks import Locks
@@ -61,6 +62,7 @@ from shardkv.values.fields cimport (
     optional_list_field, tuple_field,
 )
 
+from ..disk.aof_syncer import AofSyncer
 from ..disk.aof_writer import AofWriter
 from .connection import Connection
 from .connections import UNREAD_MAX
@@ -107,6 +109,7 @@ cdef IntField LEASE = int_field(BatchTime, b"lease", b"int")
 cdef long long NO_LEASE = FOREVER
 cdef object EMPTY = b""
 
+include "shardkv/engine/fast_path/pieces.pxi"
 include "rounds_parts/secure.pxi"
 include "rounds_parts/writes.pxi"
 include "rounds_parts/held.pxi"
@@ -147,6 +150,9 @@ cdef class Rounds(ClientTable):
     cdef public double round_seconds  #: How long the last round took.
     cdef object aof  #: The ``AofWriter``, or None.
     cdef list records  #: The records that have yet to be written to the AOF.
+    cdef public object syncer  #: The ``AofSyncer``, or None.
+    cdef public int syncer_fd  #: It becomes readable when a sync has ended.
+    cdef double gathers_until  #: When the sync that is due must begin; 0 if none is due.
     # ---- the link to a primary
     cdef int primary_fd
     cdef object secure_primary, link, upstream, disagree, failed
@@ -184,7 +190,7 @@ cdef class Rounds(ClientTable):
         self.stats = engine.statistics.stats
         self.wait_counts, self.wait_seconds = self.stats.quorum_waits.counts, self.stats.quorum_waits.seconds
         self.epoll = epoll
-        self.tasks_fd = self.primary_fd = -1
+        self.tasks_fd = self.primary_fd = self.syncer_fd = -1
         self.answered, self.unblocked = connections.answered, []
         self.woken = self.fast_path.woken = connections.woken
         self.postponed = connections.postponed
@@ -211,26 +217,23 @@ cdef class Rounds(ClientTable):
     def serve(self, double wait, double until):
         """Run rounds until the time ``until`` (returns True), or until nothing is ready within ``wait`` seconds."""
         cdef epoll_event[ROUND] events
-        cdef int ready, timeout
+        cdef int ready
         cdef double spare, began, now = clock_seconds(CLOCK_BOOTTIME)
         cdef double turned_at = now
         cdef long long commands = field_int(<PyObject *>self.stats, COMMANDS)
         self.tasks_have_io = False
         self.tasks_due = 0
-        self.received = 0
+        self.received, self.gathers_until = 0, 0
         try:
             while True:
-                spare = self.spare_seconds(now)
-                if spare > 0:
-                    wait = spare
-                elif now >= until and self.received:
-                    return True
-                timeout = <int>(wait * 1000 + 0.999)
-                if timeout:
-                    with nogil:
-                        ready = epoll_wait(self.epoll, events, ROUND, timeout)
-                else:
-                    ready = epoll_wait(self.epoll, events, ROUND, 0)
+                ready = gather_or_sync(self, events, now) if is_sync_due(self) else 0
+                if not ready:
+                    spare = self.spare_seconds(now)
+                    if spare > 0:
+                        wait = spare
+                    elif now >= until and self.received:
+                        return True
+                    ready = self.wait_for_events(events, wait)
                 if ready < 0 and errno == EINTR:
                     PyErr_CheckSignals()
                 if ready <= 0 or (ready == 1 and events[0].data.fd == self.tasks_fd):
@@ -255,6 +258,13 @@ cdef class Rounds(ClientTable):
                 self.reactor.wake_jobs()
             self.served_at = clock_seconds(CLOCK_BOOTTIME)
 
+    cdef inline int wait_for_events(self, epoll_event *events, double seconds) noexcept:
+        cdef int timeout = <int>(seconds * 1000 + 0.999)
+        if not timeout:
+            return epoll_wait(self.epoll, events, ROUND, 0)
+        with nogil:
+            return epoll_wait(self.epoll, events, ROUND, timeout)
+
     def serve_waiting(self):
         """Run one round between two periodic jobs, if a request is waiting and no other task is."""
         if clock_seconds(CLOCK_BOOTTIME) - self.served_at < JOBS_SECONDS or self.round_seconds > SLOW_ROUND_SECONDS:
@@ -270,6 +280,8 @@ cdef class Rounds(ClientTable):
         self.reactor._serving = True
         try:
             self.run_round(events, ready)
+            if is_sync_due(self):
+                start_sync(self)
         finally:
             self.reactor._serving = False
             self.flush_stats()
@@ -302,7 +314,7 @@ cdef class Rounds(ClientTable):
         return 0
 
     cdef inline double report_long_hold(self, double now) except? -1:
-        """Tell the reactor if replicas are late. Return the time from which they would be."""
+        """Tell the reactor if replicas or the disk are late. Return the time from which they would be."""
         cdef double made = self.quorum.oldest_hold()
         if made == self.reported_hold:
             return INFINITY
@@ -353,7 +365,9 @@ cdef class Rounds(ClientTable):
                 if events[i].events == EPOLLIN and read_acks(self, fd):
                     continue
             self.run_batch()
-            if fd < self.capacity and self.is_replica(self.clients[fd].session):
+            if fd == self.syncer_fd:
+                finish_sync(self)
+            elif fd < self.capacity and self.is_replica(self.clients[fd].session):
                 self.handle_replica(fd, events[i].events)
             elif fd != self.primary_fd or events[i].events != EPOLLIN or not read_primary(self):
                 self.handle(fd, events[i].events)

@@ -1,12 +1,11 @@
-"""Sends replies from ``session.out``: at once, when a quorum has the writes, or when the socket is writable again."""
-
-from __future__ import annotations
+"""Sends replies from ``session.out``: at once, when their writes are safe, or when the socket is writable again."""
 
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, join_small, revealed_in
+from shardkv.state.replication.held_replies import HeldReplies, join_small, revealed_in
+from shardkv.state.replication.recent_writes import AT_ONCE
 from shardkv.state.replication.reply_waits import ReplyWaits
 
 from ..process.clock import stopwatch
@@ -31,7 +30,7 @@ LATE_SECONDS: Final = 0.1
 
 def unacknowledged_limit(held: HeldReplies[Connection], now: float) -> int:
     """Return how many bytes of the stream a client with a held reply may be ahead, before its input is paused."""
-    _, oldest, _ = held.queue[0]
+    oldest = held.queue[0][1]
     return UNACKNOWLEDGED_MAX_IF_LATE if now - oldest > LATE_SECONDS else UNACKNOWLEDGED_MAX
 
 
@@ -46,7 +45,10 @@ class Sender:
         self._stream = engine.replication.history.stream.pieces  #: writes not yet sent to replicas
         self.commit: Callable[[], None] | None = None  #: writes the AOF; called before replies are sent
         self.check_lease: Callable[[], object] = tuple  #: in a cluster, ``Bridge.before_replies``
-        self.held: HeldReplies[Connection] = HeldReplies(engine.replication.quorum_acks)
+        self.held: HeldReplies[Connection] = HeldReplies(
+            engine.replication.quorum_acks, engine.replication.propagation.synced
+        )
+        self.held.synced.on_loss = lambda: self._cut_off(self.held.abandoned_by_disk())
         engine.clients.limits.output.held = self.held.pieces
         self.waits = ReplyWaits(self.held, engine.statistics)
         #: the clients whose last command was slow, each with their count of commands and with when that one began
@@ -70,6 +72,9 @@ class Sender:
         self._send_each(answered)
         if self._slow:
             self._release_slow()
+        if self.held.synced.is_failing:
+            for connection, data in self.held.due_despite_disk():
+                self.release(connection, data)
 
     def _send_each(self, answered: Iterable[Connection]) -> None:
         for connection in answered:
@@ -89,21 +94,20 @@ class Sender:
     def send(self, connection: Connection) -> None:
         """Send a session's replies, or hold them until they are safe. The lease must have been checked since."""
         held = self.held
-        if not (held.acks.holds or held.queue) or connection.session.is_replica:
+        if not (held.acks.holds or held.queue or held.synced.awaited != AT_ONCE) or connection.session.is_replica:
             self._send_now(connection)
             return
         if self._stream:
             self._engine.replication.flush()
         out, now = connection.session.out, stopwatch()
-        offset = held.awaited_offset(connection, revealed_in(out), now)
-        if offset == AT_ONCE:
+        if (awaited := held.awaited(connection, revealed_in(out), now)) is None:
             self._send_now(connection)
             return
-        pieces = join_small(out)
+        (offset, period), pieces = awaited, join_small(out)
         if len(pieces) > 1 and not self._engine.clients.limits.admits(connection.session, sum(map(len, pieces))):
             return  # The pieces are released one by one, but the limit is for all together.
         for piece in pieces:
-            held.keep(connection, piece, offset, now)
+            held.keep(connection, piece, offset, now, period)
         out.clear()
         if connection.held >= UNREAD_MAX or offset - held.acks.released > unacknowledged_limit(held, now):
             self.pause_input(connection)
@@ -166,7 +170,7 @@ class Sender:
             connections.woken[session] = None
         connections.watch(connection)
 
-    # ---- durability quorum
+    # ---- held replies
 
     def pause_input(self, connection: Connection) -> None:
         """Read no more from a client until the replies that are held for it now have been released."""
@@ -197,18 +201,21 @@ class Sender:
 
     def await_copies(self, order: AwaitCopies, unanswered: Callable[[], Iterable[Session]]) -> None:
         """Change what replies wait for, and cut off the clients whose replies will never be safe."""
-        connections, downstream = self._connections, self._engine.replication.downstream
+        downstream = self._engine.replication.downstream
         downstream.flush()
         self.waits.before_order(stopwatch())
         if order.abandon:
             self._release_slow()
-        for connection in self.held.abandoned_by(order, stopwatch(), lambda: self._at_risk(unanswered())):
-            if not connection.session.closed:
-                connection.cut_off()
-                connections.woken[connection.session] = None
-                self._count_released(connection, connection.held_before_input)
+        self._cut_off(self.held.abandoned_by(order, stopwatch(), lambda: self._at_risk(unanswered())))
         downstream.await_copies(order)
         self.waits.after_order(stopwatch())
+
+    def _cut_off(self, abandoned: list[Connection]) -> None:
+        for connection in abandoned:
+            if not connection.session.closed:
+                connection.cut_off()
+                self._connections.woken[connection.session] = None
+                self._count_released(connection, connection.held_before_input)
 
     def _at_risk(self, unanswered: Iterable[Session]) -> Iterator[Connection]:
         """The connections of these sessions, and those of caching clients with held replies. During a refusal an

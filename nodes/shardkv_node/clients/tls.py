@@ -3,8 +3,6 @@
 CONFIG SET creates new contexts; existing connections keep theirs.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import socket
@@ -13,11 +11,12 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
-from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeAlias, cast
+from typing import TYPE_CHECKING, Any, Final, NoReturn, cast
 
 import trio
 
 from shardkv.extensions import SharedField
+from shardkv.utf8 import to_bytes
 
 from ..process.periodic import UNTIL_WOKEN, poll
 from .certificates import expiry_times, try_handshake
@@ -26,9 +25,9 @@ from .pem import trouble, why
 if TYPE_CHECKING:
     from shardkv.config import Config
 
-Say: TypeAlias = Callable[[str, str], None]
+type Say = Callable[[str, str], None]
 #: A connection that a task reads and writes: plain, or inside TLS.
-Stream: TypeAlias = "trio.SocketStream | trio.SSLStream[trio.SocketStream]"
+type Stream = trio.SocketStream | trio.SSLStream[trio.SocketStream]
 
 #: The most that one TLS record holds.
 RECORD: Final = 16384
@@ -166,7 +165,7 @@ class SecureSocket:
                 sent += self._records.write(
                     data if size <= RECORD and not sent else memoryview(data)[sent : sent + RECORD]
                 )
-            except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
+            except ssl.SSLWantReadError, ssl.SSLWantWriteError:
                 if sent:
                     break
                 raise BlockingIOError from None
@@ -180,7 +179,7 @@ class SecureSocket:
         self._records = _Closed  # the descriptor may soon be another connection's
         try:
             self._secure.unwrap()
-        except (ssl.SSLError, ValueError):
+        except ssl.SSLError, ValueError:
             pass  # it would have to wait for the peer, or there was no handshake
         except OSError:
             clear_openssl_errors()
@@ -232,7 +231,7 @@ class SharedSocket:
 
 
 #: A socket that only sends, and that others may use as well.
-Sharing: TypeAlias = "socket.socket | SharedSocket"
+type Sharing = socket.socket | SharedSocket
 
 
 class Tls:
@@ -405,7 +404,7 @@ class Tls:
         """Load this side's certificate and key."""
         try:
             # Never ask a terminal for the password of a key.
-            context.load_cert_chain(certificate, key, password=lambda: secret.encode("utf-8", "surrogateescape"))
+            context.load_cert_chain(certificate, key, password=lambda: to_bytes(secret))
         except OSError as error:
             reason = trouble(certificate, key, error, password=bool(secret))
             raise TlsFault(f"Failed to load certificate {certificate} and private key {key}: {reason}") from error
@@ -435,6 +434,10 @@ class Tls:
         """Wrap a client's socket in TLS; ``sock`` must not be used afterwards. Raises OSError."""
         assert self._server is not None, "no TLS context for incoming connections"
         return SecureSocket(self._wrapped(self._server, sock, server=True), self._log)
+
+    def server_context(self) -> ssl.SSLContext | None:
+        """The context for incoming connections, if any option asks for TLS."""
+        return self._server if self.wanted else None
 
     async def enter(self, sock: socket.socket) -> SecureSocket:
         """Wrap a socket to another node, and verify that node's certificate. Raises OSError."""

@@ -9,8 +9,6 @@ that little of it is ever ahead of a lease. While a backlog is long, its publish
 A link that cannot keep up gets a second connection for these messages (``pubsub_links.py``).
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import ExitStack, closing, suppress
@@ -19,9 +17,8 @@ from socket import IPPROTO_TCP, SO_RCVBUF, SO_SNDBUF, SOL_SOCKET, TCP_NODELAY, s
 
 import trio
 
-from shardkv.cluster.bus import probes
-from shardkv.cluster.bus.handshake import NONCE_SIZE, SEAL_OVERHEAD, Handshake, Role
-from shardkv.cluster.bus.headers import FIRST_VERSION, pack_after
+from shardkv.cluster.bus.handshake import NONCE_SIZE, SEAL_OVERHEAD, Handshake, Role, refusal
+from shardkv.cluster.bus.headers import pack_after
 from shardkv.cluster.bus.messages import (
     COUNTER_NAMES,
     Header,
@@ -32,12 +29,12 @@ from shardkv.cluster.bus.messages import (
 from shardkv.cluster.bus.probes import Signal, schedule_of
 from shardkv.cluster.bus.wire import FrameReader
 from shardkv.cluster.effects import Connect, Level
-from shardkv.cluster.events import Dropped, Event, LinkAccepted, LinkId, LinkLost, LinkUp, Received
+from shardkv.cluster.events import Credential, Dropped, Event, LinkAccepted, LinkId, LinkLost, LinkUp, Received
+from shardkv.releases import REFUSAL
 
 from ..clients.polled import Polled, receive, send_all
 from ..clients.readers import read_until
 from ..clients.tls import Tls
-from ..platforms import seconds_unanswered
 from ..process.tasks import start_task
 from .bus_links import (
     LONG_BACKLOG,
@@ -150,7 +147,7 @@ class Bus:
                 self._log("warning", f"A cluster bus message was not sent: {why}")
                 return
         payload = self._packed[2]
-        if link.shortens_headers and published is None:
+        if published is None:
             link.last_header = message.header
         carrier = link if published is None or link.carrier is None else link.carrier
         carrier.add(payload, published)
@@ -229,12 +226,9 @@ class Bus:
         is_beat = int(self._clock()) % outbound.probe == 0  # All nodes probe together, which saves them wake-ups.
         for link in self._ready:
             link.silent_checks += 1
-            schedule = outbound if link.number > 0 else inbound
-            if not link.answers_probes:  # Only the kernel of an older peer can answer.
-                if link.sock is not None and seconds_unanswered(link.sock.fileno()) >= schedule.patience:
-                    link.scope.cancel()
-            elif link.silent_checks < schedule.probe:
-                if is_beat and link.number > 0 and link.silent_checks > 1 and not link.probes:
+            schedule = outbound if link.is_outbound else inbound
+            if link.silent_checks < schedule.probe:
+                if is_beat and link.is_outbound and link.silent_checks > 1 and not link.probes:
                     self._writers.signal(link, Signal.PROBE)
             elif not link.probes or is_excused(link.node):
                 link.silent_checks = schedule.probe
@@ -404,10 +398,8 @@ class Bus:
 
     def _establish(self, link: Link, role: Role, handshake: Handshake) -> bool:
         """Apply what a handshake has agreed. Returns False for a pub/sub link that belongs to no link."""
-        assert handshake.agreed is not None
-        hello, version = handshake.dialers_hello, handshake.agreed.version
+        hello = handshake.dialers_hello
         link.sealer, link.credential, link.secret = handshake.sealer, handshake.credential, handshake.proven_secret
-        link.shortens_headers, link.answers_probes = version >= FIRST_VERSION, version >= probes.FIRST_VERSION
         link.nonce = hello.nonce
         if role is Role.ACCEPTOR and hello.joins and not self._pubsub.join(link, hello.joins, self._links.values()):
             self._refused += 1
@@ -455,10 +447,31 @@ class Bus:
             self._deliver_each(link, messages)
         self._after_messages()
         self._skipped += reader.skipped - skipped
-        if reader.fault is not None:
+        if reader.outdated is not None:
+            self._refuse_outdated(link, reader.outdated.bus_port)
+        elif reader.fault is not None:
             self._garbage += 1
             self._warn("warning", link.peer_ip, reader.fault)
         return reader.fault is None and self._links.get(link.number) is (link.main or link)
+
+    def _refuse_outdated(self, link: Link, bus_port: int) -> None:
+        """Log why a peer is refused whose release has shown only after the handshake. That peer logs a reason only
+        during a handshake, so it is told on a connection of its own."""
+        assert self._nursery is not None
+        self._refused += 1
+        is_news = self._warn("warning", link.peer_ip, REFUSAL, port=bus_port)
+        if is_news and link.credential is not Credential.MISSING and 0 < bus_port < 65536:
+            address = link.address if link.is_outbound else (link.peer_ip, bus_port)
+            start_task(
+                self._nursery, "Refusing an outdated node", self._send_refusal, *address, afterwards=lambda: None
+            )
+
+    async def _send_refusal(self, ip: str, port: int) -> None:
+        with trio.move_on_after(self.limits.setup_timeout), suppress(OSError):
+            sock = unwrapped(await dial(self._source(), ip, port, is_peer=True))
+            with closing(sock if (tls := self._tls()) is None else await self._in_turn(tls.enter, sock)) as secured:
+                await send_all(secured, refusal(REFUSAL))
+                await receive(secured, 1)  # The peer closes the connection when it has read the reason.
 
     def _deliver_each(self, link: Link, messages: list[Message | Signal]) -> None:
         main = link.main or link
@@ -472,17 +485,20 @@ class Bus:
             self._received[COUNTER_NAMES[type(message)]] += 1
             self._deliver(Received(main.number, message, main.peer_ip, main.local_ip, main.credential))
 
-    def _warn(self, level: Level, ip: str, why: str) -> None:
-        """Log a warning about a peer, rate-limited because a misconfigured peer keeps reconnecting."""
-        line = f"Closed a cluster bus link with {ip}: {why}" if ip else why
+    def _warn(self, level: Level, ip: str, why: str, *, port: int = 0) -> bool:
+        """Log a warning about a peer, rate-limited because a misconfigured peer keeps reconnecting. Returns whether it
+        was logged."""
+        peer = f"{ip} (bus port {port})" if port else ip
+        line = f"Closed a cluster bus link with {peer}: {why}" if ip else why
         now = self._clock()
         if now - self._tellings.get(line, -QUIET) < QUIET:
-            return
+            return False
         while len(self._tellings) >= WARNINGS_MAX:
             del self._tellings[next(iter(self._tellings))]
         self._tellings.pop(line, None)
         self._tellings[line] = now
         self._log(level, line)
+        return True
 
 
 def _plain_ip(ip: str) -> str:

@@ -1,7 +1,5 @@
 """The bus's limits, statistics and per-connection state."""
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
@@ -13,7 +11,7 @@ from shardkv.cluster.bus.handshake import SEAL_OVERHEAD, Sealer
 from shardkv.cluster.bus.headers import LinkDecoder
 from shardkv.cluster.bus.messages import Header
 from shardkv.cluster.bus.wire import HEADER, FrameReader, frame
-from shardkv.cluster.events import Credential, LinkId
+from shardkv.cluster.events import Credential, LinkId, is_outbound
 from shardkv.cluster.timing import LONGEST_HANDSHAKE
 
 if TYPE_CHECKING:
@@ -106,13 +104,11 @@ class Link:
     nursery: trio.Nursery | None = None  # for the task that waits while the socket is full
     decoder: LinkDecoder = field(default_factory=LinkDecoder)
     reader: FrameReader | None = None
-    shortens_headers: bool = False
-    last_header: Header | None = None  # the last one sent, if the peer reads shortened headers
+    last_header: Header | None = None  # the last one sent
     peer_ip: str = ""
     local_ip: str = ""
     address: tuple[str, int] = ("", 0)  # where it was dialled to
     nonce: bytes = b""  # that of the dialer, by which a pub/sub link names it
-    answers_probes: bool = False
     silent_checks: int = 0  # since the last input
     probes: int = 0  # those that the peer has not answered yet
     answered_at: float = 0.0  # when this node last sent an answer
@@ -123,6 +119,11 @@ class Link:
     window: SendWindow | None = None  # of an outbound pub/sub link
     has_published: bool = False  # a published message has been queued on it
     is_held: bool = False  # a pub/sub link waits for the messages that its main link has sent
+
+    @property
+    def is_outbound(self) -> bool:
+        """Whether this node has dialled the link."""
+        return is_outbound(self.number)
 
     def add(self, payload: bytes, published: int | None) -> None:
         """Queue a payload. One with published messages goes to the backlog, where all links share its memory."""
@@ -164,7 +165,7 @@ class Link:
         queued = self.queued + (0 if self.pubsub is None else self.pubsub.queued)
         return LinkRecord(
             link=self.number,
-            direction="to" if self.number > 0 else "from",
+            direction="to" if self.is_outbound else "from",
             node=self.node,
             create_time=int(self.created * 1000),
             events="rw" if queued else "r",

@@ -1,7 +1,5 @@
 """Writes the queues of the bus's links to their sockets."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -116,7 +114,7 @@ class Writers:
             try:
                 await send_all(sock, data)
             except OSError as error:
-                if isinstance(error, ConnectionError) and link.number < 0 and (link.main or link.pubsub):
+                if isinstance(error, ConnectionError) and not link.is_outbound and (link.main or link.pubsub):
                     await trio.sleep_forever()  # The peer has left. Its last messages are read before the link ends.
                 return
             self._count_sent(link, len(data))

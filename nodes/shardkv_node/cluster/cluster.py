@@ -1,8 +1,6 @@
 """Gives the cluster machine its bus and its nodes.conf, and performs its effects. The ``Bridge`` decides when the
 machine and the engine learn of each other."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable
 from dataclasses import replace
@@ -32,11 +30,16 @@ from shardkv.cluster.events import (
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.migration.orphan_slots import claims_of, foreign_slots
 from shardkv.cluster.migration.slot_state import SlotState
-from shardkv.cluster.orders import AdminCommand, ResetNode, SendPublish
+from shardkv.cluster.orders import AdminCommand, ResetNode, SendPublish, SetSlotStable
+from shardkv.cluster.quorum.agreement import had_quorum
+from shardkv.cluster.settings import Settings
 from shardkv.cluster.shared.shared_config import Entries, SharedConfig
 from shardkv.cluster.timing import LATE, RENEWAL, SLOWEST_PROGRESS
 from shardkv.cluster.topology.nodes import NodeId, bitmap_of
 from shardkv.cluster.topology.view import ClusterView
+from shardkv.commands.server.config import apply_config
+from shardkv.config import Config
+from shardkv.config.derivation import Derivation
 from shardkv.engine.cluster.bridge import Bridge, Clocks
 from shardkv.engine.cluster.progress import ReplicatedData
 from shardkv.engine.engine import Engine
@@ -51,6 +54,7 @@ from ..clients.reactor import Reactor
 from ..disk.durable_files import FileLock
 from ..disk.shared_config_file import shared_path
 from ..endpoint.port import EndpointPort
+from ..losses import what_failover_loses
 from ..process import clock
 from ..process.periodic import HAS_WORK, Rest, each_interval, repeat, wake_jobs
 from ..process.tasks import start_task
@@ -61,25 +65,25 @@ from .definition_sync import DefinitionSync
 from .dialling import Dialler
 from .driver import ClusterDriver
 from .following import Following
+from .migration.abandoned_imports import AbandonedImports
 from .migration.commands import MigrationCommands
 from .migration.hidden_slots import HiddenSlots
 from .migration.import_tasks import SlotImports
 from .migration.jobs import SlotJobs
 from .name_servers import NameServers
 from .nodes_file import NodesFile
+from .protected_bus import ProtectedBus
 from .proxy.forwarder import RequestForwarder
 from .proxy.transaction_links import TransactionLinks
 from .publish_batches import PublishBatches
 from .reset import NodeReset
 from .routes import apply_routes
-from .settings import settings_of
+from .settings import settings_of, wish_of
 from .slow_requests import SlowRequests
 from .startup import first_view, lock_nodes_file
 from .waiting_publishers import WaitingPublishers
 
 if TYPE_CHECKING:
-    from shardkv.config import Config
-
     from ..clients.tls import Tls
     from ..process.logs import Log
 
@@ -94,11 +98,13 @@ class ClusterNode:
     """Implements ``shardkv.state.ports.ClusterPort`` for the engine."""
 
     def __init__(
-        self, engine: Engine, reactor: Reactor, config: Config, log: Log, path: Path, tls: Tls, shared: Entries
+        self, engine: Engine, reactor: Reactor, derivation: Derivation, log: Log, path: Path, tls: Tls, shared: Entries
     ) -> None:
+        config = engine.config
         self._engine = engine
         self._reactor = reactor
         self._config = config
+        self._derivation = derivation
         self._log = log
         self._path = path.absolute()
         self._tls = tls
@@ -139,7 +145,9 @@ class ClusterNode:
         ListenFault."""
         self._lock = lock_nodes_file(self._path)
         view = first_view(self._file, self._path, self._config, self._log)
-        settings = settings_of(self._config, self._relay_key, self.shared.digest)
+        self._derivation.has_quorum = had_quorum(view)
+        self._derivation.update()
+        settings = settings_of(self._config, self._relay_key, self.shared.digest, is_cache=self._derivation.is_cache)
         self.machine = self.shared.machine = ClusterMachine(
             view, settings, Random(secrets.randbits(128)), self._clock()
         )
@@ -148,9 +156,10 @@ class ClusterNode:
         self._listening = listen_tcp(self._config.bind, view.me.bus_port, self._config.tcp_backlog)
         secret = self._config.cluster_auth_secret
         if not secret and not self._passwords():
+            who = "any program on this host" if self._config.protected_mode else "any host that reaches its port"
             self._log(
                 "warning",
-                "The cluster bus is open: any host that reaches its port can join. Set cluster-auth-secret or a "
+                f"The cluster bus is open: {who} can join. Set cluster-auth-secret or a "
                 "password to require authentication.",
             )
         self.bus = Bus(
@@ -194,6 +203,7 @@ class ClusterNode:
         self._data = ReplicatedData(self._engine, self.machine)
         self._engine.replication.downstream.copies_changed = self._report_progress_soon
         self._jobs = SlotJobs(self, self._engine, self._log)
+        self._abandoned = AbandonedImports(self._engine, self, self._log)
         self._imports = SlotImports(self, self._jobs, self._engine.config)
         self.migrations = MigrationCommands(
             self._jobs,
@@ -250,6 +260,10 @@ class ClusterNode:
     def _has_lost_alone(self, node: NodeId) -> bool:
         return self.machine.has_lost_alone(node)
 
+    def _denies_link(self, peer: object) -> bool:
+        asks_for_proof = self._config.cluster_auth_secret or self._config.tls_cluster or self._passwords()
+        return not asks_for_proof and self._reactor.reception.denies(peer)
+
     def _passwords(self) -> list[bytes]:
         """The hashes of ``masterauth`` and of the default user's passwords, which include ``requirepass``."""
         masterauth = [hashed(self._config.masterauth)] if self._config.masterauth else []
@@ -291,14 +305,15 @@ class ClusterNode:
 
     def start(self, nursery: trio.Nursery) -> None:
         """Begin to serve the bus and the machine's deadlines."""
-        self._imports.nursery = nursery
+        self._imports.nursery = self._abandoned.nursery = nursery
         self._file.start(nursery)
         self.shared.start(nursery)
         self.bus.start(nursery)
         self._names.start(nursery)
         self._forwarder.start(nursery)
         self._bridge.report()
-        self.endpoint.start(nursery, self._listening, self.bus.take, self._take_hint)
+        door = ProtectedBus(self.bus.take, self._denies_link, self._log)
+        self.endpoint.start(nursery, self._listening, door.take, self._take_hint)
         start_task(nursery, "The cluster's timers", self.driver.run, vital=True)
         start_task(
             nursery, "Reporting progress", repeat, PROGRESS_SECONDS, self._report_progress, self._rest, vital=True
@@ -325,6 +340,7 @@ class ClusterNode:
     def _report_progress(self) -> None:
         """Report ``Progress`` to the machine, and continue whatever waits for that."""
         self._bridge.tend()
+        self._derive_durability()
         self.claim_free_slots()
         taking, self._taking = self._taking, []
         for slots, callback in taking:
@@ -396,7 +412,7 @@ class ClusterNode:
         if message is not None:
             header = message.header
             self._slow.note_sender(header.sender)
-            if header.shared not in (self.shared.digest, None):
+            if header.shared != self.shared.digest:
                 self.shared.differs(header.sender, header.shared)
             if self.machine.advances == advances and not self.machine.is_behind(header):
                 return
@@ -506,15 +522,30 @@ class ClusterNode:
     # ---- options
 
     def _reconfigure(self) -> None:
-        settings = settings_of(self._config, self._relay_key, self.shared.digest, self.endpoint.listening.replica_port)
-        settings = replace(settings, last_hint=self._slow.last_hint, hint_chains=self._slow.chains)
-        self._bridge.submit(Reconfigured(settings))
+        self._bridge.submit(Reconfigured(self._settings()))
+
+    def _settings(self) -> Settings:
+        replica_port, is_cache = self.endpoint.listening.replica_port, self._derivation.is_cache
+        settings = settings_of(self._config, self._relay_key, self.shared.digest, replica_port, is_cache=is_cache)
+        return replace(settings, last_hint=self._slow.last_hint, hint_chains=self._slow.chains)
+
+    def _derive_durability(self) -> None:
+        """A change takes the same path as one by CONFIG SET."""
+        if self.machine.settings.wish is not wish_of(self._config, is_cache=self._derivation.is_cache):
+            self._reconfigure()
+        if self._config.is_given(Config.durability):
+            return
+        if (has_quorum := self.machine.why_no_quorum is None) != self._derivation.has_quorum:
+            self._derivation.has_quorum = has_quorum
+            self._engine.world.options_changed(self._derivation.update())
+            apply_config(self._engine.context)
+            self._log("notice" if has_quorum else "warning", what_failover_loses(self._engine))
 
     def _options_changed(self, names: frozenset[str]) -> None:
         self._proxy.configure()
         self.endpoint.update_ports()
         if names & {"port", "tls-port", "endpoint-port", "metrics-port", "availability-zone", "durability"} or any(
-            name.startswith(("cluster-", "min-replicas-")) for name in names
+            name.startswith(("cluster-", "min-replicas-", "replica-priority")) for name in names
         ):
             self.bus.limits = self._bus_limits()
             self.bus.use_secrets(self._config.cluster_auth_secret, self._config.cluster_auth_secret_accepted)
@@ -537,6 +568,9 @@ class ClusterNode:
     def _give_order(self, order: AdminCommand) -> Reply:
         bus_effects = self.driver.bus_effects
         reply = self._bridge.order(order)
+        if type(order) is SetSlotStable:
+            self._abandoned.abandon(order.slot)
+            self._reactor.yield_soon()
         if self.machine.failover_pending:
             self._progress_needed.set()
             self._reactor.yield_soon()

@@ -6,8 +6,6 @@ user, from whoever may change them there anyway.
 A node announces the digest of what it has *stored*, so the others repeat what it has failed to write.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from functools import partial
 from pathlib import Path
@@ -18,8 +16,8 @@ from hiredis import HiredisError, Reader
 
 from shardkv.cluster.shared.shared_config import Entries, SharedConfig, pack
 from shardkv.cluster.topology.nodes import FAILING, UNKNOWN_YET
-from shardkv.config.quoting import to_text
 from shardkv.resp.request_bytes import pack_request
+from shardkv.utf8 import to_text
 
 from ..disk.shared_config_file import shard_mark, write_shared
 from ..process.tasks import start_task
@@ -93,7 +91,7 @@ class ConfigSync:
 
     def spread(self, done: Callable[[bool], None]) -> bool:
         """See the port."""
-        nodes = [node for node in self._others() if not node.flags & FAILING and self.machine.shares_config(node.id)]
+        nodes = [node for node in self._others() if not node.flags & FAILING]
         if nodes:
             sent = dict(self.config.entries)
             replies: dict[NodeId, object] = {}
@@ -144,8 +142,7 @@ class ConfigSync:
         self._drop_deletions(sent, replies)
 
     def _drop_deletions(self, sent: Entries, replies: dict[NodeId, object]) -> None:
-        """Drop long deleted users if every node has answered with the digest of the entries that were sent. Versions
-        before 0.8.0 answer OK."""
+        """Drop long deleted users if every node has answered with the digest of the entries that were sent."""
         view, digest, in_files = self.machine.view, SharedConfig(sent).digest, set(self.users_in_files())
         for node in view.nodes.keys() - {view.myself}:
             reply = replies.get(node)

@@ -5,8 +5,6 @@ cluster's definitions when it joins, when it starts to import slots, and when it
 only the libraries that the cluster has never had.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from enum import Enum, auto
 from typing import Any, Final
@@ -15,14 +13,13 @@ import trio
 from hiredis import Reader
 
 from shardkv.cluster.proxy.remote_requests import Plan, RemoteRequest, is_refusal
-from shardkv.cluster.shared.definitions import UNKNOWN, Definitions, Entries, Kind, changes, reconciled, unpack_requests
+from shardkv.cluster.shared.definitions import UNKNOWN, Definitions, Entries, Kind, changes, reconciled
 from shardkv.cluster.topology.nodes import Node
 from shardkv.cluster.topology.view import ClusterView
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
-from shardkv.persist.rdb.libraries import read_libraries
 from shardkv.state.session import Session
-from shardkv.state.sharding.definitions import adopt, definitions_of, entries_of
+from shardkv.state.sharding.definitions import adopt, definitions_of
 from shardkv.values.corruption import Malformed
 
 from ..process.tasks import contained, vital_section
@@ -36,7 +33,6 @@ _ANSWER_SECONDS: Final = 30.0
 _CONFIRM_SECONDS: Final = 0.25
 _FIRST_RETRY_SECONDS: Final = 0.25
 _LONGEST_RETRY_SECONDS: Final = 15.0
-_SEARCH_KINDS: Final = frozenset(Kind) - {Kind.LIBRARY}
 
 
 class _Role(Enum):
@@ -133,20 +129,10 @@ class DefinitionSync:
         complete = None not in replies
         try:
             shards = [Definitions.unpack(reply) for reply in replies if isinstance(reply, bytes)]
-            known = frozenset(Kind if shards else ())
-            earlier = [node for node, reply in zip(nodes, replies, strict=True) if isinstance(reply, ReplyError)]
-            if earlier:
-                entries, kinds = await self._of_earlier_release(earlier[0])
-                shards.append(Definitions(entries))
-                known |= kinds
-        except (Malformed, ReplyError) as error:
+        except Malformed as error:
             self._engine.world.log("warning", f"The definitions of another shard cannot be read: {error}")
             return {}, True, False
         own = definitions_of(self._engine.context)
-        if earlier and self._state[0] is _Role.SHARD:
-            # A version before 0.4.0 spells the same index differently, which is no reason to build it again.
-            theirs = shards[-1].entries
-            theirs |= {n: e for n, e in own.entries.items() if n[0] is Kind.INDEX and n in theirs and e.requests}
         if not self._joining:
             wanted = reconciled([own, *shards])
             # A shard that has not answered may still have what FLUSHALL has removed from the others.
@@ -155,18 +141,9 @@ class DefinitionSync:
             }
         else:
             # A library that the cluster has never had was loaded here on purpose.
-            unknown = (name for name in own.entries if name[0] in known and (earlier or name[0] is not Kind.LIBRARY))
+            unknown = (name for name in own.entries if shards and name[0] is not Kind.LIBRARY)
             wanted = dict.fromkeys(unknown, UNKNOWN) | reconciled(shards)
-        return changes(own.entries, wanted), complete, bool(known)
-
-    async def _of_earlier_release(self, node: Node) -> tuple[Entries, frozenset[Kind]]:
-        """The definitions of a node that keeps no revisions, and the kinds that it has told."""
-        [search] = await self._ask([node], (b"_FT.DEFINITIONS",))
-        [functions] = await self._ask([node], (b"FUNCTION", b"DUMP"))
-        requests = unpack_requests(search) if isinstance(search, bytes) else None
-        libraries = read_libraries(functions) if isinstance(functions, bytes) else None
-        kinds = (frozenset() if requests is None else _SEARCH_KINDS) | (set() if libraries is None else {Kind.LIBRARY})
-        return entries_of(requests or (), libraries or ()), kinds
+        return changes(own.entries, wanted), complete, bool(shards)
 
     def _adopt(self, wanted: Entries) -> bool:
         """Returns False if the node may not write now."""

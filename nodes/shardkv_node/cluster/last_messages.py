@@ -4,8 +4,6 @@ Closing a socket with unread input discards its output. So a link is done when t
 peer would give up the rest of a main link's input at its first failed write, so it must also answer a probe after them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
@@ -50,7 +48,7 @@ class LastMessages:
         left = link.queued
         with suppress(OSError):  # The link is about to end.
             left += unacknowledged(link.sock)
-        if link.main is None and link.answers_probes and not (link.queued or progress.is_probed):
+        if link.main is None and not (link.queued or progress.is_probed):
             progress.is_probed = True
             self._writers.signal(link, Signal.PROBE)
         if progress.is_probed:

@@ -7,8 +7,6 @@ reactor polls for completion: two turns of trio's scheduler per write would cost
 While slots move in quick succession, views go to ``nodes_journal`` and nodes.conf follows within a second.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Callable
@@ -22,6 +20,7 @@ import trio
 
 from shardkv.cluster.topology import nodesconf
 from shardkv.cluster.topology.view import ClusterView
+from shardkv.utf8 import to_bytes
 
 from ..disk.durable_files import close, write_atomically
 from ..process.clock import stopwatch
@@ -145,7 +144,7 @@ class NodesFile:
             self._jobs.put(None)
             thread.join()
             if self._journal.exists and self._asked:
-                self._store(self._asked, self._view)  # versions before 0.1.0 (06737c1) read only nodes.conf
+                self._store(self._asked, self._view)  # Redis and other programs read only nodes.conf.
             close(read_end)
             close(write_end)
 
@@ -198,7 +197,7 @@ class NodesFile:
             if number < self._stored or (number == self._stored and not self._journal.exists):
                 return True
             try:
-                self._write(nodesconf.dump(view).encode("utf-8", "surrogateescape"), journal=journal)
+                self._write(to_bytes(nodesconf.dump(view)), journal=journal)
             except OSError as error:
                 self._warn(error.strerror or str(error))
                 return False

@@ -18,8 +18,6 @@ link that is being opened, until its node is suspected. On a slow path, the wind
 of the node timeout, and at least 256 KB.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 import trio
@@ -42,8 +40,8 @@ class PubSubLinks:
         self._clock = clock
 
     def open(self, main: Link) -> None:
-        """Dial a pub/sub link, unless the link has one, its peer knows none, or an attempt has just failed."""
-        is_possible = main.number > 0 and main.answers_probes and main.last_header is not None
+        """Dial a pub/sub link, unless the link has one, or an attempt has just failed."""
+        is_possible = main.is_outbound and main.last_header is not None
         if is_possible and main.pubsub is None and (now := self._clock()) >= main.pubsub_dialled_at + SLOW_ANSWER:
             main.pubsub = Link(main.number, main.node, now, address=main.address, main=main, window=SendWindow())
             main.pubsub_dialled_at = now
@@ -52,7 +50,7 @@ class PubSubLinks:
     def join(self, pubsub: Link, nonce: bytes, links: Iterable[Link]) -> bool:
         """Attach an inbound pub/sub link to the link that it names. Returns False if there is none, or if the new link
         lacks a password that the other one did not lack."""
-        main = next((link for link in links if link.number < 0 and link.nonce == nonce), None)
+        main = next((link for link in links if not link.is_outbound and link.nonce == nonce), None)
         if main is None or pubsub.credential not in (main.credential, Credential.PROVEN, Credential.NOT_NEEDED):
             return False
         if main.pubsub is not None:
@@ -64,7 +62,7 @@ class PubSubLinks:
     def note_input(self, pubsub: Link) -> None:
         """The receiver answers without being asked, because the sender's probes wait behind its messages. To the sender
         these answers show that the link moves, which a large socket buffer hides from it."""
-        if pubsub.number > 0:
+        if pubsub.is_outbound:
             pubsub.moved_at = self._clock()
         elif self._clock() >= pubsub.answered_at + QUICK_ANSWER:
             self._writers.signal(pubsub, Signal.ANSWER)
@@ -74,7 +72,7 @@ class PubSubLinks:
         if link.main is None:
             if link.carrier is not None and not link.probes:
                 self._writers.release(link.carrier)
-        elif link.number > 0 and link.main.carrier is None:
+        elif link.is_outbound and link.main.carrier is None:
             link.main.carrier = link
             self._writers.hold(link)
             link.main.pass_backlog(link)
@@ -82,7 +80,7 @@ class PubSubLinks:
 
     async def drain(self, main: Link) -> None:
         """The peer has closed a link. Give the last messages on its pub/sub link a moment to arrive."""
-        if main.number < 0 and main.pubsub is not None:
+        if not main.is_outbound and main.pubsub is not None:
             with trio.move_on_after(SLOW_ANSWER):
                 await main.pubsub.has_ended.wait()
 

@@ -1,7 +1,5 @@
 """Tells the engine which slots a view of the cluster lets it serve."""
 
-from __future__ import annotations
-
 from shardkv.cluster.clients.routing import exported_slots, imported_slots, readable_bitmap, served_bitmap
 from shardkv.cluster.topology.nodes import ALL_SLOTS
 from shardkv.cluster.topology.view import ClusterView
@@ -25,7 +23,6 @@ def apply_routes(engine: Engine, before: ClusterView, view: ClusterView) -> None
 
 
 def _serves_all(view: ClusterView) -> bool:
-    """Whether this node may run requests as a standalone server does. Its replicas must be of a release that applies
-    them, which a voter list guarantees."""
+    """Whether this node may run requests as a standalone server does. With peers, that needs a voter list."""
     is_stable = view.state == "ok" and not view.migrating and not view.importing
     return is_stable and view.me.slots == ALL_SLOTS and (bool(view.voter_list.ids) or len(view.nodes) == 1)

@@ -1,22 +1,18 @@
 """Converts the node's options to the settings of the cluster machine."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from shardkv.cluster.bus.validation import valid_name
+from shardkv.cluster.quorum.wishes import Wish
 from shardkv.cluster.settings import Endpoint, Settings
-
-if TYPE_CHECKING:
-    from shardkv.config import Config
-
+from shardkv.config import Config
 
 #: A shorter timeout would make healthy peers appear failed. Redis, which checks ten times a second, cannot resolve one
 #: either.
 SHORTEST_NODE_TIMEOUT = 0.2
 
 
-def settings_of(config: Config, relay_key: bytes = b"", shared_digest: bytes = b"", replica_port: int = 0) -> Settings:
+def settings_of(
+    config: Config, relay_key: bytes = b"", shared_digest: bytes = b"", replica_port: int = 0, *, is_cache: bool = False
+) -> Settings:
     """The cluster's options as the machine reads them."""
     return Settings(
         node_timeout=max(config.cluster_node_timeout / 1000, SHORTEST_NODE_TIMEOUT),
@@ -25,7 +21,7 @@ def settings_of(config: Config, relay_key: bytes = b"", shared_digest: bytes = b
         allow_pubsubshard_when_down=config.cluster_allow_pubsubshard_when_down,
         allow_replica_migration=config.cluster_allow_replica_migration,
         changes_hosts=bool(config.cluster_host_change),
-        no_failover=config.cluster_replica_no_failover,
+        no_failover=config.cluster_replica_no_failover or not config.replica_priority,
         validity_factor=config.cluster_replica_validity_factor,
         migration_barrier=config.cluster_migration_barrier,
         replica_max_lag=config.cluster_replica_max_lag / 1000,
@@ -47,6 +43,17 @@ def settings_of(config: Config, relay_key: bytes = b"", shared_digest: bytes = b
         busy_timeout=config.cluster_busy_timeout / 1000,
         forget_ttl=config.cluster_blacklist_ttl,
         quorum=config.durability == "quorum",
+        wish=wish_of(config, is_cache=is_cache),
         min_replicas=config.min_replicas_to_write if config.min_replicas_max_lag else 0,
         manual_failover_timeout=config.cluster_manual_failover_timeout / 1000,
     )
+
+
+def wish_of(config: Config, *, is_cache: bool) -> Wish:
+    """Which durability the options ask for. A validity factor of 0 asks for a failover to any replica, however stale,
+    which quorum would refuse."""
+    if config.is_given(Config.durability):
+        return Wish.QUORUM if config.durability == "quorum" else Wish.LOCAL
+    if not config.cluster_replica_validity_factor:
+        return Wish.LOCAL
+    return Wish.EITHER if is_cache else Wish.QUORUM

@@ -1,7 +1,5 @@
 """Loads users at startup, from either ``user`` lines or the ACL file, and reads and writes that file."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
@@ -10,10 +8,11 @@ from shardkv.acl.rules import RuleFault
 from shardkv.acl.user import User
 from shardkv.acl.users import FileFault
 from shardkv.config import Config, ConfigFault, Line
-from shardkv.config.quoting import quote_if_needed, to_bytes
+from shardkv.config.quoting import quote_if_needed
 from shardkv.config.texts import encoding_warning, read_text
 from shardkv.engine.modules.tables import users_of
 from shardkv.state.clients.access_control import Access
+from shardkv.utf8 import to_bytes
 
 from .durable_files import write_atomically
 from .secret_file import PRIVATE
@@ -29,8 +28,8 @@ class UsersFault(Exception):
     """The users cannot be loaded; ``str()`` is one line for the log."""
 
 
-def refuse_bad_users(config: Config, lines: Sequence[Line]) -> None:
-    """Raise ConfigFault for the first invalid ``role`` or ``user`` line."""
+def declared_users(config: Config, lines: Sequence[Line]) -> dict[bytes, User]:
+    """The users that these lines define. Raises ConfigFault for the first invalid ``role`` or ``user`` line."""
     users = users_of(config)
     found: dict[bytes, User] = {}
     roles = users.new_roles()
@@ -48,6 +47,7 @@ def refuse_bad_users(config: Config, lines: Sequence[Line]) -> None:
                 name = line.words[1]
                 reason = f"Error in user declaration '{name}': {fault.reason}"
                 raise ConfigFault(line.source, line.number, line.text, reason) from fault
+    return found
 
 
 def load_users(access: Access, config: Config, log: Callable[[str, str], None]) -> None:
@@ -76,10 +76,9 @@ def load_users(access: Access, config: Config, log: Callable[[str, str], None]) 
             )
 
 
-def kept_lines(access: Access, config: Config) -> list[str]:
-    """The ``user`` lines for CONFIG REWRITE; none if there is an ACL file."""
-    lines = [] if config.aclfile else access.users.lines()
-    return [" ".join(map(quote_if_needed, line.split(" "))) for line in lines]
+def user_line(user: User) -> str:
+    """A user's line in a configuration file."""
+    return " ".join(map(quote_if_needed, user.line().split(" ")))
 
 
 def read_file(path: str) -> str:
@@ -89,4 +88,4 @@ def read_file(path: str) -> str:
 
 def write_file(path: str, text: str) -> None:
     """Replace an ACL file. Raises OSError."""
-    write_atomically(Path(path), text.encode("utf-8", "surrogateescape"), PRIVATE)
+    write_atomically(Path(path), to_bytes(text), PRIVATE)

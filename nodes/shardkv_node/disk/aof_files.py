@@ -1,7 +1,5 @@
 """The AOF directory: its manifest and the files listed in it."""
 
-from __future__ import annotations
-
 import errno
 import glob
 import os
@@ -9,15 +7,15 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from shardkv.config.quoting import to_bytes
-from shardkv.persist.aof import manifest as manifests
-from shardkv.persist.aof.manifest import Manifest, ManifestFault, Part
+from shardkv.persist.aof.manifest import Manifest, Part
+from shardkv.utf8 import to_bytes
 
 from .durable_files import Disk, FileLock, Unsynced
+from .found_files import read_manifest
 from .loading import LoadFault
 
 #: Temporary files that a crash may have left behind. ``{}`` is the name of the AOF, since nodes can share a folder.
-_LEFTOVERS: Final = ("temp-rewriteaof-*.aof", "temp-{}.incr", "{}.manifest.tmp-*")
+_LEFTOVERS: Final = ("temp-rewriteaof-bg-*[0-9].{}", "temp-{}.incr", "{}.manifest.tmp-*", "{}.snapshots.tmp-*")
 
 
 class AofFolder:
@@ -59,20 +57,12 @@ class AofFolder:
 
     def read(self) -> None:
         """Read the manifest, if there is one, and upgrade the single-file AOF of an older Redis. Raises LoadFault."""
-        path = self.path(self.manifest.file_name)
         old_file = self.folder.parent / self.manifest.name
-        try:
-            data = path.read_bytes()
-        except (FileNotFoundError, NotADirectoryError):
+        if (stored := read_manifest(self.folder, self.manifest.name)) is None:
             if old_file.is_file():
                 self._adopt(old_file)
             return
-        except OSError as error:
-            raise LoadFault(f"The AOF manifest {path} cannot be read: {error.strerror}") from error
-        try:
-            self.manifest = manifests.read(data, self.manifest.name)
-        except ManifestFault as fault:
-            raise LoadFault(f"The AOF manifest {path} is invalid: {fault}") from None
+        self.manifest = stored
         unfinished = self.manifest.parts == Manifest(self.manifest.name).adopting().parts
         if unfinished and old_file.is_file() and not self.path(self.manifest.name).exists():
             self._adopt(old_file)  # finish an interrupted upgrade

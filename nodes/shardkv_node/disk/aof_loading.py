@@ -5,11 +5,10 @@ zeros; it is truncated there if ``aof-load-truncated`` allows. Other corruption 
 unchanged, unless it is within the last ``aof-load-corrupt-tail-max-size`` bytes.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO, Final
 
@@ -17,6 +16,7 @@ from shardkv.engine.engine import Engine
 from shardkv.engine.replication.aof_replay import Replay, ReplayFault
 from shardkv.engine.replication.snapshot_writes import SnapshotWrites
 from shardkv.persist.aof.checksums import ANNOTATION_MAX, RunningChecksum
+from shardkv.persist.aof.holes import UNSYNCED_MOST, has_hole
 from shardkv.persist.aof.manifest import Manifest
 from shardkv.persist.aof.marks import MARK, MarkReader, ResumePoint
 from shardkv.persist.aof.reader import AofFault, AofReader, Run
@@ -27,9 +27,17 @@ from shardkv.replication.history import WRITTEN_FIELD
 from shardkv.state.ports import DataPlane
 
 from ..process import clock
-from .durable_files import Disk
-from .loading import STEP_BYTES, LoadFault, database_finder, feed_steps, log_repairs, restore_definitions, size_of
-from .snapshots import number
+from .durable_files import Disk, write_atomically
+from .loading import (
+    STEP_BYTES,
+    LoadFault,
+    database_finder,
+    feed_steps,
+    log_repairs,
+    number,
+    restore_definitions,
+    size_of,
+)
 
 if TYPE_CHECKING:
     from .aof_files import AofFolder
@@ -205,6 +213,25 @@ class AofLoader:
         self._truncate(path, size)
         return True
 
+    def cut_torn(self, path: Path, size: int, damage: int) -> bool:
+        """Move a damaged tail into another file if a power cut can have torn it, and return whether it can. Raises
+        LoadFault and OSError."""
+        if not self._engine.config.aof_load_truncated or path.stat().st_size - size > UNSYNCED_MOST:
+            return False
+        with path.open("rb") as file:
+            file.seek(size)
+            tail = file.read()
+        if not has_hole(tail, size, damage):
+            return False
+        kept = path.with_name(f"{self._folder.manifest.name}.torn-{int(path.stat().st_mtime)}")
+        try:
+            write_atomically(kept, tail)
+        except OSError as error:
+            raise LoadFault(f"The torn end of the AOF file {path} cannot be kept: {error.strerror}") from error
+        self._log("warning", f"A power cut has torn the unsynced end of {path.name}. Those bytes are kept in {kept}.")
+        self._truncate(path, size)
+        return True
+
     def _truncate(self, path: Path, size: int) -> None:
         self.is_intact = False
         self._log("warning", f"Truncating the AOF {path.name} at offset {size}")
@@ -243,7 +270,8 @@ class _Commands:
         try:
             yield from self._steps(file, rest)
         except AofFault as fault:
-            if not (self._last and self._loader.cut_corrupt(self._path, self._valid_size)):
+            cuts = self._loader.cut_corrupt, partial(self._loader.cut_torn, damage=fault.offset)
+            if not (self._last and any(cut(self._path, self._valid_size) for cut in cuts)):
                 message = f"Bad file format reading the append only file {self._path}: {fault}"
                 raise LoadFault(self._advise(message)) from None
             self._replay.forget_transaction()

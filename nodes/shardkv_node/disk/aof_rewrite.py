@@ -6,8 +6,6 @@ it is on disk.
 Threads install the new base. Whoever else uses the folder or switches the AOF must call ``installer.finish`` first.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Callable
@@ -23,16 +21,18 @@ from shardkv.persist.aof.checksums import Checksum, RunningChecksum
 from shardkv.persist.aof.manifest import Manifest
 from shardkv.persist.aof.rewriting import CommandSnapshot
 from shardkv.persist.aof.state import REWRITING_CHILD
-from shardkv.persist.aof.synced import SyncPoint
+from shardkv.state.replication.synced_writes import SyncPoint
 from shardkv.state.sharding import ledger
 from shardkv.state.sharding.revisions import replicated
 
 from ..process import clock
 from ..process.tasks import start_task
 from .aof_files import AofFolder
+from .aof_history import AofHistory
 from .aof_writer import AofWriter
 from .background import StepRunner, Steps
 from .durable_files import Disk
+from .found_journal import journal_path, settle_journal
 from .loading import LoadFault
 from .saving_child import Children, Outcome, Report
 from .snapshot_files import SYNC_BYTES, write_descriptor
@@ -57,6 +57,7 @@ class AofRewriter:
         snapshots: Snapshots,
         children: Children,
         writer: AofWriter,
+        history: AofHistory,
         disk: Disk,
         log: Callable[[str, str], None],
         record: Callable[[], None],
@@ -67,24 +68,28 @@ class AofRewriter:
         self._state = engine.readiness.aof
         self._record_latency = engine.statistics.instruments.record_latency
         self._snapshots = snapshots
+        self._files = snapshots.files
         self._children = children
         self._writer = writer
+        self._history = history
         self._disk = disk
         self._log = log
         self._record = record
         self._stop_recording = stop_recording
         self._is_preparing = False  #: a rewrite is due, and waits for an fsync of the current file
+        self._base_changes = 0  #: the change counter of the data that the last child has written
         self.installer = StepRunner()
-        self.folder = self._make_folder()
+        self.folder = self.configured_folder()
 
-    def _make_folder(self) -> AofFolder:
+    def configured_folder(self) -> AofFolder:
+        """The directory that the options name now."""
         config = self._config
         return AofFolder(Path(config.dir, config.appenddirname), config.appendfilename, self._disk, self._log)
 
     def start_if_due(self, nursery: trio.Nursery) -> None:
         """Start a rewrite if one is scheduled or the AOF has grown enough, unless rewrites are backing off."""
         state = self._state
-        if self._is_preparing or not self.is_wanted():
+        if self._is_preparing or not self.is_wanted() or (state.start_fault and self._snapshots.state.is_unwritable):
             return
         was_waiting = state.minutes_to_wait
         if state.limited(clock.unix_ms() // 1000):
@@ -111,7 +116,7 @@ class AofRewriter:
         return self._state.grown(self._config.auto_aof_rewrite_percentage, self._config.auto_aof_rewrite_min_size)
 
     async def _sync_and_start(self) -> None:
-        await self._writer.sync_ahead()
+        await self._writer.syncer.sync_ahead()
         await trio.lowlevel.checkpoint_if_cancelled()
         self._is_preparing = False
         if not self.is_wanted():
@@ -129,12 +134,13 @@ class AofRewriter:
         self._state.began()
         preamble = self._config.aof_use_rdb_preamble
         try:
-            if self._state.awaiting_base:
+            if self._is_beginning:
                 self.open_configured_folder()
+                self._files.before_new_aof()
             self.folder.lock()
             if self._state.enabled:
                 self._begin_increment()
-            base = self.new_base()
+            base, self._base_changes = self.new_base(), self._engine.keys.databases.changes
             child = self._children.start(
                 REWRITING_CHILD,
                 partial(self._write_in_child, base),
@@ -152,6 +158,11 @@ class AofRewriter:
         self._state.scheduled = False  # The fsync above may have asked for a rewrite, and this one will do.
         self._log("notice", f"Background append only file rewriting started by pid {child.pid}")
 
+    @property
+    def _is_beginning(self) -> bool:
+        """Whether a rewrite replaces an AOF that does not have the node's data, if there is one at all."""
+        return self._state.awaiting_base or not self._state.enabled
+
     def _begin_increment(self) -> None:
         """Append to a new file from now on, which begins where the new base will end. Raises OSError."""
         folder = self.folder
@@ -162,11 +173,11 @@ class AofRewriter:
             self._log("notice", f"Creating AOF incr file {path.name} on background rewrite")
             self._record()
             return
-        manifest = folder.manifest.with_increment()
+        manifest = self.with_increment(folder.manifest)
         assert manifest.current is not None
         path = folder.path(manifest.current)
         # The next file's data must not reach the disk before the previous file's.
-        if not self._writer.sync_now():
+        if not self._writer.syncer.sync_now():
             raise OSError(errno.EIO, f"the AOF cannot be written: {self._state.write_fault or 'its fsync fails'}")
         self._disk.close(self._disk.open_to_append(path))
         try:
@@ -177,11 +188,22 @@ class AofRewriter:
         self._writer.open(path)
         self._log("notice", f"Creating AOF incr file {path.name} on background rewrite")
 
+    def with_increment(self, manifest: Manifest) -> Manifest:
+        """A manifest with a new incremental file. An unlisted file of that name has old writes, and is moved aside
+        first. Raises OSError."""
+        manifest = manifest.with_increment()
+        if self.folder.size(part := manifest.increments[-1]):
+            path = self.folder.path(part)
+            self._files.move_aside([path], f"The file {path}, which the AOF's manifest does not list,")
+        return manifest
+
     def open_configured_folder(self) -> None:
         """Lock the currently configured directory and read its manifest. Raises OSError."""
         self.folder.unlock()
-        self.folder = self._make_folder()
+        self.folder = self.configured_folder()
         self.folder.lock()
+        if not self._writer.syncer.journal.is_open:
+            settle_journal(journal_path(self.folder.folder, self.folder.manifest.name), self._log)
         try:
             self.folder.read()
         except LoadFault as fault:
@@ -231,7 +253,7 @@ class AofRewriter:
         return checksum.end_file()
 
     def _temporary_base(self, pid: int) -> Path:
-        return self.folder.path(f"temp-rewriteaof-bg-{pid}.aof")
+        return self.folder.path(f"temp-rewriteaof-bg-{pid}.{self.folder.manifest.name}")
 
     def _write_in_child(self, base: Snapshot | CommandSnapshot, report: Report) -> None:
         report.result = self.write_base(self._temporary_base(os.getpid()), base, report)
@@ -248,22 +270,31 @@ class AofRewriter:
         if ok:
             self._log("notice", "Background AOF rewrite terminated with success")
             try:
+                yield from self._history.before_rewrite()
                 yield from self._install(temporary, preamble)
+                yield self._history.follow
             except OSError as error:
                 ok, reason = False, error.strerror or str(error)
+        if ok and self._is_beginning:
+            changes = self._engine.keys.databases.changes if state.enabled else self._base_changes
+            yield partial(self._files.store, self._files.note_aof(changes, is_on=state.enabled))
+            yield self._files.on_stored
         if ok:
             self._writer.follow_base(Checksum(*outcome.result))
             state.base_size = state.size = self.folder.total_size
             state.awaiting_base = False
             if state.enabled:
-                self._writer.synced.confirm_base(point)
+                self._writer.syncer.confirm_base(point)
         else:
             self.folder.delete(temporary)
             if state.awaiting_base:
                 self._stop_recording()
                 self.discard_temporary()
+                if self._writer.synced.holds and not outcome.aborted:
+                    state.start_fault = reason
             self._log("warning", f"Background AOF rewrite terminated with error: {reason}")
         state.ended(outcome.seconds, outcome.copied, ok=ok, aborted=outcome.aborted)
+        self._engine.readiness.check_disk()
         if ok:
             yield self.drop_history
             self._log("notice", "Background AOF rewrite finished successfully")
@@ -275,7 +306,7 @@ class AofRewriter:
         folder, state = self.folder, self._state
         manifest = folder.manifest
         if state.awaiting_base:
-            manifest = manifest.with_increment()
+            manifest = self.with_increment(manifest)
         manifest = manifest.rewritten(preamble=preamble, appending=state.enabled)
         assert manifest.base is not None
         base = folder.path(manifest.base)

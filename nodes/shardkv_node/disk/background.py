@@ -3,25 +3,21 @@
 Most of them return a future, because code that cannot await must be able to start them and to wait for them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator
 from concurrent.futures import Future
 from contextlib import suppress
-from typing import Final, TypeAlias, TypeVar
+from typing import Final
 
 import trio
-
-T = TypeVar("T")
 
 #: The seconds between two checks of whether a thread has finished.
 POLL_SECONDS: Final = 0.002
 
 #: A generator that yields file operations. It is resumed when each has ended, with the exception if there was one.
-Steps: TypeAlias = Generator[Callable[[], object], None, None]
+type Steps = Generator[Callable[[], object]]
 
 
-def start_thread(work: Callable[[], T]) -> Future[T]:
+def start_thread[T](work: Callable[[], T]) -> Future[T]:
     """Start a function in an idle thread or else a new one, or run it now if the system refuses a thread."""
     future: Future[T] = Future()
 
@@ -38,7 +34,7 @@ def start_thread(work: Callable[[], T]) -> Future[T]:
     return future
 
 
-async def in_disk_thread(work: Callable[[int], T], descriptor: int) -> T:
+async def in_disk_thread[T](work: Callable[[int], T], descriptor: int) -> T:
     """Run a file operation in a thread. It does not queue for trio's shared limiter, which the dashboard's pages can
     use up. Raises RuntimeError if the system refuses a thread."""
     return await trio.to_thread.run_sync(work, descriptor, limiter=trio.CapacityLimiter(1))

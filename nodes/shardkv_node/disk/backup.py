@@ -3,8 +3,6 @@
 The manifest comes last, so a directory that has one holds a complete backup.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Callable
@@ -15,11 +13,11 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from shardkv.config.quoting import to_bytes
 from shardkv.engine.engine import Engine
 from shardkv.persist.aof.backup import BackupStatus
 from shardkv.persist.aof.manifest import Manifest
 from shardkv.persist.aof.records import Recorder
+from shardkv.utf8 import to_bytes
 
 from ..process import clock
 from ..process.tasks import contained

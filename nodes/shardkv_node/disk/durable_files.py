@@ -5,10 +5,9 @@ any crash or error the file has either the old or the new content. The caller ge
 since a disk that fails writes may also fail deletions.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
+import mmap
 import os
 import secrets
 from collections.abc import Iterator
@@ -94,10 +93,12 @@ class TempFile:
             delete_leftovers()
 
 
-def write_atomically(path: Path, data: bytes, mode: int = 0o644) -> None:
-    """Replace ``path`` by ``data``: after a power cut it holds the old content or the new, never a part. Raises
-    OSError."""
-    with TempFile(path.with_name(f"{path.name}.tmp-{os.getpid()}-{secrets.token_hex(4)}"), mode) as file:
+def write_atomically(path: Path, data: bytes, mode: int | None = None) -> None:
+    """Replace ``path`` by ``data``: after a power cut it holds the old content or the new, never a part. The umask
+    does not apply to a given mode. Raises OSError."""
+    with TempFile(path.with_name(f"{path.name}.tmp-{os.getpid()}-{secrets.token_hex(4)}"), mode or 0o644) as file:
+        if mode is not None and mode & 0o077:
+            os.fchmod(file.descriptor, mode)
         file.write(data)
         file.sync()
         file.replace(path)
@@ -174,11 +175,21 @@ class Disk:
 
     def open_to_append(self, path: Path) -> int:
         """Open a file for appending, creating it if needed."""
-        return os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o644)
+        return os.open(path, os.O_RDWR | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o644)
 
     def write(self, descriptor: int, data: bytes) -> int:
         """Write as much as possible and return the number of bytes."""
         return os.write(descriptor, data)
+
+    def open_journal(self, path: Path) -> int:
+        """Create a file whose writes return when they are on disk. They must be whole blocks."""
+        return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC | platforms.WRITE_THROUGH, 0o644)
+
+    def write_at(self, descriptor: int, buffer: mmap.mmap, size: int, offset: int) -> None:
+        """Write the beginning of a buffer."""
+        with memoryview(buffer)[:size] as data:
+            if os.pwrite(descriptor, data, offset) < size:
+                raise OSError(errno.EIO, os.strerror(errno.EIO))
 
     def size(self, descriptor: int) -> int:
         """How many bytes a file has."""
@@ -231,22 +242,47 @@ class Disk:
         return FileLock(path)
 
 
+def lock_path(path: Path) -> Path:
+    """The file that a ``FileLock`` of this path locks."""
+    return path.with_name(path.name + ".lock")
+
+
 class FileLock:
-    """An exclusive lock beside a file, so that two nodes cannot share a nodes.conf or an AOF.
+    """An exclusive lock beside a file, so that two nodes cannot share a nodes.conf, a snapshot or an AOF.
 
     The lock is on a file of its own since the guarded one is replaced by renames.
     """
 
     __slots__ = ("_handle",)
 
-    def __init__(self, path: Path) -> None:
-        """Raises BlockingIOError if another process holds it."""
-        self._handle = os.open(path.with_name(path.name + ".lock"), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
+    def __init__(self, path: Path, holder: str = "") -> None:
+        """``holder`` is what ``holder_of`` tells others. Raises BlockingIOError if another process holds it."""
+        self._handle = os.open(lock_path(path), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
         try:
             fcntl.flock(self._handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError:
             close(self._handle)
             raise
+        if holder:
+            with suppress(OSError):  # The lock also holds on a full disk.
+                os.ftruncate(self._handle, os.write(self._handle, os.fsencode(holder)))
+
+    @staticmethod
+    def holder_of(path: Path) -> str:
+        """What the last holder has called itself; empty if it has not."""
+        with suppress(OSError):
+            return os.fsdecode(lock_path(path).read_bytes())
+        return ""
+
+    @staticmethod
+    def is_held(path: Path) -> bool:
+        """Whether a process holds the lock. This creates no file."""
+        with suppress(OSError), lock_path(path).open("rb") as file:
+            try:
+                fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+            except BlockingIOError:
+                return True
+        return False
 
     def release(self) -> None:
         """Release the lock."""

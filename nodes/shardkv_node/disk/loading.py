@@ -1,7 +1,5 @@
 """Loads snapshots in steps, so that clients can query the progress."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import BinaryIO, Final
@@ -35,6 +33,11 @@ def open_snapshot(path: Path) -> BinaryIO | None:
         return None
     except OSError as error:
         raise LoadFault(f"The snapshot {path} cannot be read: {error.strerror}") from error
+
+
+def number(text: bytes | None) -> int | None:
+    """An AUX field as a number; None if it is not one."""
+    return int(text) if text is not None and text.isdigit() and len(text) < 20 else None
 
 
 def size_of(file: BinaryIO) -> int:

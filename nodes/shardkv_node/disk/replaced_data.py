@@ -1,21 +1,18 @@
-"""Keeps a cluster node's AOF or snapshot aside before a full sync replaces data of which its source may lack some, and
-before CLUSTER RESET deletes them.
+"""Keeps a node's AOF or snapshot aside: before a full sync replaces data of which its source may lack some, before
+CLUSTER RESET deletes them, and before the node overwrites a file that it has neither loaded nor written.
 
-Each such event gets a folder in ``replaced-data``, which is named by the time in UTC. Its files are hard links, so they
-take space only once the node has written new ones. They are a last resort, and no error with them stops either.
+Each such event gets a folder in ``replaced-data`` (``kept_folders.py``). Its files are a last resort, and no error with
+them stops the node.
 
-A node that has moved to another shard keeps its files too, in case that was a mistake. If its former shard does not
-need them, their folder gets a file named ``surplus`` with that shard's ID, and nothing warns of them while the shard is
-up.
+A node also keeps files that it does not expect anyone to need, in case it is wrong. Their folder gets a file named
+``surplus``, and nothing warns of them. If they are those of a shard that the node has left, that file has the shard's
+ID, and they count as needed while the shard is down.
 """
-
-from __future__ import annotations
 
 import os
 import shutil
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 from typing import Final, Literal
@@ -23,15 +20,10 @@ from typing import Final, Literal
 from shardkv.config import Config
 
 from .background import start_thread
-from .durable_files import delete, sync_folder
+from .kept_folders import FREEING_SECONDS, folders_in, make_folder, remove_folder, spare_bytes, sync_with_parents
 
 FOLDER: Final = "replaced-data"
 _SURPLUS: Final = "surplus"
-_NAME_FORMAT: Final = "%Y%m%dT%H%M%S.%f%z"
-#: Room for the writes until the next look at the disk, but at most a tenth of the disk.
-_SPARE_BYTES: Final = 256 << 20
-#: How long the disk may take to show the room of a deleted folder.
-_FREEING_SECONDS: Final = 1.0
 
 
 class ReplacedData:
@@ -40,14 +32,11 @@ class ReplacedData:
     def __init__(self, config: Config, log: Callable[[str, str], None]) -> None:
         self._config = config
         self._log = log
-        self.folders: dict[Path, float] = {}  #: when each was made, the oldest first
+        self.folders = folders_in(self._home)  #: when each was made, the oldest first
         self.surplus: dict[Path, str] = {}  #: those that their shard did not need, with its ID
+        self.on_kept: Callable[[], None] = lambda: None
         self._free_bytes = 0  #: at the last look
         self._freed_at = 0.0
-        with suppress(OSError):
-            for folder in sorted(self._home.iterdir()):
-                with suppress(ValueError):
-                    self.folders[folder] = datetime.strptime(folder.name, _NAME_FORMAT).timestamp()
         for folder in self.folders:
             with suppress(OSError):
                 self.surplus[folder] = (folder / _SURPLUS).read_text("ascii", "replace").strip()
@@ -74,26 +63,39 @@ class ReplacedData:
             if not surplus_of:
                 self._log("warning", f"{may_be_lost} This node has no AOF or snapshot, so they cannot be kept.")
             return
-        folder = self._home / datetime.fromtimestamp(now, UTC).strftime(_NAME_FORMAT.replace("%z", "Z"))
-        try:
-            folder.mkdir(parents=True)
-            for file in files:
-                os.link(file.resolve(), folder / file.name)
-            if surplus_of:
-                (folder / _SURPLUS).write_text(f"{surplus_of}\n")
-        except OSError as error:
-            self._log("warning", f"The data that this {action} replaces cannot be kept in {folder}: {error.strerror}")
-            if not isinstance(error, FileExistsError):
-                shutil.rmtree(folder, ignore_errors=True)
+        folder = self._new_folder(files, now, surplus_of or None, f"The data that this {action} replaces", os.link)
+        if folder is None:
             return
-        self.folders[folder] = now
-        start_thread(partial(_sync_with_parents, folder))
         if surplus_of:
-            self.surplus[folder] = surplus_of
             self._log("notice", f"The files of this node's former shard are kept in {folder} for {seconds} seconds.")
             return
         kept = f"The last snapshot, which lacks {unsaved_changes} later changes, is" if unsaved_changes else "They are"
         self._log("warning", f"{may_be_lost} {kept} kept in {folder} for {seconds} seconds.")
+
+    def keep_unloaded(self, files: Sequence[Path], now: float, name: str, *, is_needed: bool) -> bool:
+        """Keep files that the node has not loaded, and is going to overwrite. ``is_needed``: they may have more than
+        the node. Returns whether they are kept."""
+        seconds, what = self._config.cluster_replaced_data_ttl, f"{name}, which this node has not loaded,"
+        folder = self._new_folder(files, now, None if is_needed else "", what, _link_or_copy) if seconds else None
+        if folder is not None:
+            self._log("warning" if is_needed else "notice", f"{what} is kept in {folder} for {seconds} seconds.")
+        return folder is not None
+
+    def _new_folder(
+        self, files: Sequence[Path], now: float, surplus: str | None, what: str, link: Callable[[Path, Path], None]
+    ) -> Path | None:
+        notes = {} if surplus is None else {_SURPLUS: f"{surplus}\n".encode()}
+        try:
+            folder = make_folder(self._home, now, files, notes, link)
+        except OSError as error:
+            self._log("warning", f"{what} cannot be kept in {self._home}: {error.strerror}")
+            return None
+        self.folders[folder] = now
+        if surplus is not None:
+            self.surplus[folder] = surplus
+        start_thread(partial(sync_with_parents, folder))
+        self.on_kept()
+        return folder
 
     def drop_due(self, now: float, *, is_disk_full: bool) -> None:
         """Delete the folders whose time is over, and one more if a write needs its room. That is the newest, because a
@@ -104,7 +106,7 @@ class ReplacedData:
             elif now >= made + self._config.cluster_replaced_data_ttl:
                 self._drop(folder, "notice", "cluster-replaced-data-ttl has passed")
         newest = next(reversed(self.folders), None)
-        if newest and abs(now - self._freed_at) >= _FREEING_SECONDS and (is_disk_full or self._is_filling_up(newest)):
+        if newest and abs(now - self._freed_at) >= FREEING_SECONDS and (is_disk_full or self._is_filling_up(newest)):
             self._drop(newest, "warning", "the disk is short of space")
             self._freed_at = now
 
@@ -115,7 +117,7 @@ class ReplacedData:
         except OSError:
             return False
         before, self._free_bytes = self._free_bytes, disk.free
-        return disk.free < min(before, _SPARE_BYTES, disk.total // 10)
+        return disk.free < min(before, spare_bytes(disk.total))
 
     def _forget(self, folder: Path) -> None:
         del self.folders[folder]
@@ -125,13 +127,14 @@ class ReplacedData:
         self._forget(folder)
         self._log(level, f"Deleting the replaced data in {folder}, because {reason}.")
         try:
-            for file in list(folder.iterdir()):
-                delete(file)
-            folder.rmdir()
+            remove_folder(folder)
         except OSError as error:
             self._log("warning", f"Could not remove {folder}: {error.strerror}")
 
 
-def _sync_with_parents(folder: Path) -> None:
-    for each in (folder, *folder.parents[:2]):
-        sync_folder(each)
+def _link_or_copy(file: Path, target: Path) -> None:
+    """Not every file system has hard links, and Linux refuses them for files of other users."""
+    try:
+        os.link(file, target)
+    except OSError:
+        shutil.copy2(file, target)

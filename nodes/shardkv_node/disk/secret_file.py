@@ -1,7 +1,5 @@
 """The files that hold secrets: ``cluster-auth-secret-file``, and the permissions of those that a node reads."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -9,8 +7,8 @@ from pathlib import Path
 from typing import Final
 
 from shardkv.config import Config, Line
-from shardkv.config.quoting import to_bytes
 from shardkv.config.texts import read_text
+from shardkv.utf8 import to_bytes
 
 from .durable_files import write_atomically
 
@@ -18,6 +16,9 @@ from .durable_files import write_atomically
 PRIVATE: Final = 0o600
 #: The options whose values are the lines of the file.
 SECRETS: Final = (Config.cluster_auth_secret, Config.cluster_auth_secret_accepted)
+#: What the manual and the examples of any release have had in place of a password or a secret.
+_PLACEHOLDERS: Final = (b"change-me", b"change-me-too", b"change me")
+IS_PLACEHOLDER: Final = "this is the manual's public placeholder: use a long random value"
 
 Secrets = tuple[bytes, bytes]
 
@@ -44,6 +45,12 @@ def take_secrets(config: Config, log: Callable[[str, str], None]) -> None:
         if secret and own not in (b"", secret):
             log("warning", f"This node's {option.name} is not in force: {path} overrides it")
         config.assign(option, secret or own)
+
+
+def option_with_placeholder(config: Config) -> str | None:
+    """The name of an option that should keep strangers out, but whose value anyone can read in the manual."""
+    options = (Config.requirepass, *SECRETS)
+    return next((option.name for option in options if getattr(config, option.attribute) in _PLACEHOLDERS), None)
 
 
 def keep_secrets(path: Path, secrets: Secrets) -> None:

@@ -5,8 +5,6 @@ within a cluster, but a host that is reused brings nothing into another one. Dur
 node's shard instead, because the node may keep its ID.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path
@@ -45,7 +43,7 @@ def read_shared(nodes_conf: Path, log: Callable[[str, str], None] = lambda level
         entries = unpack(packed)
         writer = json.loads(packed).get("node")  # versions before 0.5.0 (9e05262b) name none
         members = nodes_conf.read_bytes() if nodes_conf.exists() else b""
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return {}
     except (OSError, ValueError) as error:
         raise SharedConfigFault(

@@ -3,15 +3,13 @@
 ``shardkv.persist.snapshots.SnapshotState`` keeps the state and decides when to save; this module does the I/O.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 from collections.abc import Callable, Iterable
 from functools import partial
 from math import inf
 from pathlib import Path
-from typing import TYPE_CHECKING, BinaryIO, Final, TypeAlias
+from typing import TYPE_CHECKING, BinaryIO, Final
 
 import trio
 
@@ -34,7 +32,8 @@ from .. import platforms
 from ..process import clock, process
 from ..process.logs import exit_process
 from ..process.periodic import HAS_WORK, UNTIL_WOKEN, Rest, repeat
-from .durable_files import delete, delete_leftovers, discard, sync_folder
+from .data_folder import why_unwritable
+from .durable_files import Unsynced, delete, delete_leftovers, discard, sync_folder
 from .loading import (
     STEP_BYTES,
     LoadFault,
@@ -42,11 +41,13 @@ from .loading import (
     load_aside,
     load_steps,
     log_repairs,
+    number,
     open_snapshot,
     restore_definitions,
     size_of,
     stored_revisions,
 )
+from .own_files import OwnFiles, SnapshotReplacement
 from .saving_child import Children, Outcome, Report
 from .snapshot_files import temporary_path, write_file
 
@@ -57,7 +58,7 @@ if TYPE_CHECKING:
 LOOK_SECONDS: Final = 0.1
 _MEBIBYTE: Final = 1 << 20
 
-Remarks: TypeAlias = "Iterable[tuple[bytes, bytes]]"
+type Remarks = Iterable[tuple[bytes, bytes]]
 
 
 def no_aux_fields() -> Remarks:
@@ -68,8 +69,9 @@ def no_aux_fields() -> Remarks:
 class Snapshots:
     """Saves and loads the databases of one engine. ``log(level, text)`` writes a line."""
 
-    def __init__(self, engine: Engine, children: Children, log: Callable[[str, str], None]) -> None:
+    def __init__(self, engine: Engine, files: OwnFiles, children: Children, log: Callable[[str, str], None]) -> None:
         self._engine = engine
+        self.files = files
         self._config = engine.config
         self._children = children
         self._log = log
@@ -86,7 +88,7 @@ class Snapshots:
     @property
     def path(self) -> Path:
         """The file on disk."""
-        return Path(self._config.dir, self._config.dbfilename)
+        return self.files.snapshot_path
 
     def snapshot(
         self,
@@ -133,64 +135,94 @@ class Snapshots:
         """Save synchronously. Raises OSError."""
         changes = self._engine.keys.databases.changes
         try:
-            self._write(self.snapshot(), self.path)
+            self._write(self.snapshot(), self.files.replace_snapshot())
         except OSError as error:
+            self.state.failed(clock.unix_ms() // 1000)
+            self._engine.readiness.check_disk()
             self._log_failure(error)
             raise
+        self.files.snapshot_stored(self.path, changes)
         self.state.stored(clock.unix_ms() // 1000, changes)
         self._engine.readiness.check_disk()
         self._log("notice", "DB saved on disk")
 
     def save_in_background(self, done: Callable[[Outcome], None] | None = None) -> None:
         """Start saving in a child. ``done`` gets the outcome after the state is updated. Raises OSError."""
-        now = clock.unix_ms() // 1000
-        self.state.began(now, self._engine.keys.databases.changes)
+        now, changes = clock.unix_ms() // 1000, self._engine.keys.databases.changes
+        self.state.began(now, changes)
         self.state.saves += 1
-        snapshot, path = self.snapshot(), self.path
+        step = ""
         try:
+            snapshot, replacement, step = self.snapshot(), self.files.replace_snapshot(), "fork: "
             child = self._children.start(
                 "rdb",
-                lambda report: self._write(snapshot, path, report),
-                partial(self._ended, path, done),
+                partial(self._write, snapshot, replacement),
+                partial(self._ended, replacement.path, changes, done),
                 total=snapshot.total,
             )
         except OSError as error:
             self.state.ended(now, 0, 0, ok=False)
             self._engine.readiness.check_disk()
-            self._log("warning", f"Can't save in background: fork: {error.strerror}")
+            self._log("warning", f"Can't save in background: {step}{error.strerror}")
             raise
         self._log("notice", f"Background saving started by pid {child.pid}")
 
-    def _write(self, snapshot: Snapshot, path: Path, report: Report | None = None) -> None:
-        chunks = paced(snapshot, self._config.rdb_key_save_delay, report)
-        incremental = self._config.rdb_save_incremental_fsync
-        if report is None:
-            write_file(path, chunks, incremental=incremental)
-        else:
-            write_file(path, chunks, incremental=incremental, check=report.check_parent)
+    def _write(self, snapshot: Snapshot, replacement: SnapshotReplacement, report: Report | None = None) -> None:
+        def check() -> None:
+            if report is not None:
+                report.check_parent()
+            replacement.announce(temporary_path(replacement.path, os.getpid()))
 
-    def _ended(self, path: Path, done: Callable[[Outcome], None] | None, outcome: Outcome) -> None:
+        chunks = paced(snapshot, self._config.rdb_key_save_delay, report)
+        try:
+            write_file(replacement.path, chunks, incremental=self._config.rdb_save_incremental_fsync, check=check)
+        except Unsynced:
+            self.files.know_snapshot(replacement.path)
+            raise
+        replacement.confirm()
+
+    def _ended(self, path: Path, changes: int, done: Callable[[Outcome], None] | None, outcome: Outcome) -> None:
         now = clock.unix_ms() // 1000
         self.state.ended(now, outcome.seconds, outcome.copied, ok=outcome.ok, aborted=outcome.aborted)
         self._engine.readiness.check_disk()
         if outcome.ok:
+            self.files.snapshot_stored(path, changes)
             delete_leftovers()
             copied = outcome.copied // _MEBIBYTE
             self._log("notice", f"Fork CoW for RDB: current {copied} MB, peak {copied} MB, average {copied} MB")
             self._log("notice", "Background saving terminated with success")
         else:
+            self.files.know_snapshot(path)  # The child may have renamed its file.
             with clock.measured(self._engine.statistics.instruments.record_latency, "rdb-unlink-temp-file"):
                 discard(temporary_path(path, outcome.pid))
             self._log("warning", f"Background saving error: {outcome.reason}")
         if done is not None:
             done(outcome)
 
+    def check_folder(self) -> None:
+        """Refuse writes from now on if the node should save them and cannot. It starts all the same, because it may be
+        meant to serve a snapshot from a read-only folder."""
+        config, state = self._config, self.state
+        reason = why_unwritable(Path(config.dir)) if config.save or config.appendonly else ""
+        if reason and not state.is_unwritable:
+            self._log("warning", f"WARNING {reason}")
+        state.is_unwritable, state.last_try = bool(reason), clock.unix_ms() // 1000
+        self._engine.readiness.check_disk()
+
+    def options_changed(self, names: frozenset[str]) -> None:
+        """CONFIG SET has changed options."""
+        if names & {"dir", "save"}:
+            self.check_folder()
+
     def _log_failure(self, error: OSError) -> None:
         self._log("warning", f"Failed saving the DB to {self.path}: {error.strerror or error}")
 
     def emptied(self) -> bool:
         """See ``shardkv.state.world.World``."""
+        if self._engine.readiness.loading:
+            return False  # The AOF that is being loaded has later writes, and so may the snapshot.
         self._end_saving()
+        self.files.data_replaced()  # The change counter does not show that yet.
         return bool(self._config.save) and self.save_if_possible()
 
     def _end_saving(self) -> None:
@@ -225,7 +257,7 @@ class Snapshots:
         state = self.state
         if self._children.running is not None:
             return UNTIL_WOKEN
-        if state.scheduled or (self._config.save and not state.ok):
+        if state.scheduled or (self._config.save and state.is_failing):
             return HAS_WORK
         if not self._config.save:
             return UNTIL_WOKEN
@@ -244,12 +276,19 @@ class Snapshots:
         if rule is not None:
             seconds, changes = rule
             self._log("notice", f"{changes} changes in {seconds} seconds. Saving...")
-        elif not self.state.due(now):
+        elif not self.state.due(now) and not self._can_try_again(now):
             return
         try:
             self.save_in_background()
         except OSError:
             pass  # it is in the log and in INFO, and will be tried again
+
+    def _can_try_again(self, now: int) -> bool:
+        """While writes are refused no save point is reached, so the node must find out by itself when it can save."""
+        if not (self._config.save and self.state.is_retry_due(now)):
+            return False
+        self.check_folder()
+        return not (self.state.ok or self.state.is_unwritable)
 
     def before_shutdown(self, order: Shutdown) -> None:
         """Save the final snapshot at shutdown, if one is required. Raises OSError."""
@@ -374,6 +413,7 @@ class Snapshots:
         state, remarks = self.state, loader.remarks
         state.loaded_keys, state.expired_keys = loader.keys, loader.expired
         state.saved_changes = self._engine.keys.databases.changes
+        self.files.know_snapshot(self.path, state.saved_changes)
         self.remarks = remarks
         is_known = len(loader.left_out) == loader.expired and not loader.reader.importing
         self.left_out = loader.left_out if is_known else None
@@ -385,11 +425,6 @@ class Snapshots:
         if (used := number(remarks.get(b"used-mem"))) is not None:
             self._log("notice", f"RDB memory usage when created {used / _MEBIBYTE:.2f} Mb")
         self._log("notice", f"Done loading RDB, keys loaded: {loader.keys}, keys expired: {loader.expired}.")
-
-
-def number(text: bytes | None) -> int | None:
-    """An AUX field as a number; None if it is not one."""
-    return int(text) if text is not None and text.isdigit() and len(text) < 20 else None
 
 
 def pause(delay: int, keys: int) -> float:

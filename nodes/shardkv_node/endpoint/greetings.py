@@ -1,11 +1,9 @@
 """Sorts the connections to the bus port by their first byte: a relay's greeting, a busy hint, or a link of the bus."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from shardkv.cluster import busy
 from shardkv.cluster.clients import front
@@ -21,7 +19,7 @@ _PATIENCE_SECONDS: Final = 1.0
 _SILENT_MAX: Final = 1024
 
 #: A callback that gets a relay's connection, its address, and its greeting without the head.
-OnGreeting: TypeAlias = Callable[[socket.socket, tuple[str, int], bytes], None]
+type OnGreeting = Callable[[socket.socket, tuple[str, int], bytes], None]
 
 
 class Greetings:

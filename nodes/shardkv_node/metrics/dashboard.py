@@ -4,25 +4,23 @@ Access requires permission for INFO, and each document requires that of its equi
 Host header must name this machine, which prevents DNS rebinding attacks from web pages.
 """
 
-from __future__ import annotations
-
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from ipaddress import ip_address
 from typing import Final
 
 import h11
 import trio
 
-from shardkv.commands import TABLE
 from shardkv.engine.engine import Engine
 
 from ..process import clock
 from ..process.periodic import repeat
 from .documents import DOCUMENTS
 from .history import STEP_SECONDS, History
-from .http import UNAUTHORIZED, Answer, credentials, refusal
+from .http import Answer, refusal
 from .page import page
+from .permissions import denial
 
 #: The query string allowed for a document.
 _AFTER: Final = re.compile(rb"(?:after=([0-9]{1,18}))?")
@@ -57,8 +55,8 @@ class Dashboard:
         await trio.sleep(STEP_SECONDS / 2)
         await repeat(STEP_SECONDS, sample)
 
-    async def answer(self, request: h11.Request) -> Answer | None:
-        """The response for a dashboard path; None for other paths."""
+    def answer(self, request: h11.Request) -> Generator[None, None, Answer | None]:
+        """Builds the response for a dashboard path in steps. It is None for other paths."""
         path, _, query = request.target.partition(b"?")
         if path != b"/" and path not in DOCUMENTS:
             return None
@@ -68,14 +66,11 @@ class Dashboard:
                 "Without a password the dashboard is only served as localhost or by IP address. Use one of "
                 "these, or set a password.",
             )
-        login = credentials(request)
-        if not self._engine.clients.access.admits(login, TABLE["info"], [b"INFO"]):
-            return UNAUTHORIZED
         if path == b"/":
-            return await _page()
-        document, command, words = DOCUMENTS[path]
-        if command != "info" and not self._engine.clients.access.admits(login, TABLE[command], words):
-            return refusal(403, f"This user may not run {b' '.join(words).decode()}.")
+            return denial(self._engine, request, "info") or _page()
+        document, command = DOCUMENTS[path]
+        if denied := denial(self._engine, request, "info", command):
+            return denied
         after = _AFTER.fullmatch(query)
         if after is None:
             return refusal(400, "The only query parameter is after=NUMBER, the first sample to return.")
@@ -83,7 +78,7 @@ class Dashboard:
         pieces = []
         for piece in document(self._engine, self._history, int(after[1] or 0)):
             pieces.append(piece)
-            await trio.lowlevel.checkpoint()
+            yield
         return Answer(b"".join(pieces), _JSON, headers=_CAREFUL)
 
     def _host_is_allowed(self, request: h11.Request) -> bool:
@@ -101,9 +96,9 @@ class Dashboard:
         return True
 
 
-async def _page() -> Answer:
+def _page() -> Answer:
     try:
-        found = await trio.to_thread.run_sync(page)
+        found = page()
     except OSError as error:
         return refusal(500, f"The page cannot be read: {error.strerror} ({error.filename}).")
     return Answer(found.body, _HTML, headers=(*_CAREFUL, ("Content-Security-Policy", found.policy)))

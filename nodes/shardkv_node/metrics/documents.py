@@ -2,11 +2,9 @@
 command, and is built in steps between which clients are served.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from shardkv.cluster.peers import Liveness
 from shardkv.cluster.topology.nodes import Node, ranges_of
@@ -15,6 +13,7 @@ from shardkv.commands.server.info.info import SECTIONS
 from shardkv.engine.engine import Engine
 from shardkv.observation.monitor_line import quoted
 
+from ..losses import what_can_be_lost
 from .history import COLUMNS, KEPT, STEP_SECONDS, History
 
 #: Sections of INFO that cost the same however many clients and keys there are.
@@ -29,7 +28,7 @@ ENDED: Final = 20
 
 _UNHEARD: Final = Liveness(connected=False)
 
-Document: TypeAlias = Callable[[Engine, History, int], Iterator[bytes]]
+type Document = Callable[[Engine, History, int], Iterator[bytes]]
 
 
 def node(engine: Engine, history: History, after: int) -> Iterator[bytes]:
@@ -40,6 +39,7 @@ def node(engine: Engine, history: History, after: int) -> Iterator[bytes]:
     newest = engine.statistics.instruments.slow_log.newest(1)
     document: dict[str, Any] = {
         "info": {name: value for title in _SECTIONS for name, value in SECTIONS[title](engine.context, facts)},
+        "losses": what_can_be_lost(engine),
         "maxmemory": config.maxmemory,
         "maxmemory_policy": str(config.maxmemory_policy),
         "system_memory": facts["memory_total"],
@@ -148,8 +148,8 @@ def _json(value: Any) -> bytes:
 
 
 #: The documents by path, each with the command that the user needs permission for.
-DOCUMENTS: Final[dict[bytes, tuple[Document, str, list[bytes]]]] = {
-    b"/node.json": (node, "info", [b"INFO"]),
-    b"/cluster.json": (cluster, "cluster|nodes", [b"CLUSTER", b"NODES"]),
-    b"/slow.json": (slow_commands, "slowlog|get", [b"SLOWLOG", b"GET"]),
+DOCUMENTS: Final[dict[bytes, tuple[Document, str]]] = {
+    b"/node.json": (node, "info"),
+    b"/cluster.json": (cluster, "cluster|nodes"),
+    b"/slow.json": (slow_commands, "slowlog|get"),
 }

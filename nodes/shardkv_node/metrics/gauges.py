@@ -1,7 +1,5 @@
 """What a node contributes to its cluster's safety, and why it refuses requests, as metrics for alerts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
@@ -20,6 +18,7 @@ STANDING: Final = {
     "cluster_failing_nodes": ((), "Nodes that this one suspects or has marked as failed."),
     "cluster_failing_node": (("member", "address"), "1 for each of those nodes, with its ID and address."),
     "cluster_open_slots": ((), "Slots in migrating or importing state."),
+    "cluster_last_backup_timestamp_seconds": ((), "When the cluster's last good backup was completed, or 0."),
     "durability_quorum": ((), "1 with durability quorum, else 0."),
     "durability_refusing": ((), "1 while a primary refuses keys because the quorum cannot be met."),
     "durability_copies_in_sync": ((), "The size of a primary's in-sync set, itself included."),
@@ -50,6 +49,7 @@ def readings(engine: Engine) -> Iterator[Reading]:
     for node in failing:
         yield Reading("cluster_failing_node", 1, (node.id, f"{node.ip}:{client_port(node, tls=False)}"))
     yield Reading("cluster_open_slots", len(view.migrating) + len(view.importing))
+    yield Reading("cluster_last_backup_timestamp_seconds", engine.sharding.cluster.shared.config.last_backup)
     quorum = engine.config.durability == "quorum"
     yield Reading("durability_quorum", int(quorum))
     if quorum and me.owns_slots:
@@ -64,6 +64,7 @@ def refusals(engine: Engine) -> dict[str, bool]:
         "too_few_replicas": readiness.lacks_replicas and _takes_writes(engine),
         "no_lease": CheckReason.NO_LEASE in readiness.check_reasons,
         "slots_in_doubt": bool(engine.sharding.migrating_keys.overdue),
+        "busy_script": readiness.busy is not None,
         "loading": readiness.loading and _takes_writes(engine),
     }
 

@@ -3,14 +3,12 @@
 Each sample is serialized once for all viewers, as a JSON array in the order of ``COLUMNS``.
 """
 
-from __future__ import annotations
-
 import json
 from bisect import bisect_left
 from collections import deque
 from copy import deepcopy
 from itertools import accumulate, islice
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from shardkv.commands.server.info.memory import in_use
 from shardkv.engine.engine import Engine
@@ -44,7 +42,7 @@ COLUMNS: Final = (
     "quorum_longest_us",
 )
 
-Numbers: TypeAlias = list[float]
+type Numbers = list[float]
 
 
 class History:

@@ -1,16 +1,18 @@
 """Serves one HTTP connection: h11 parses requests, ``answer`` builds responses, and invalid requests get an error."""
 
-from __future__ import annotations
-
 import base64
 import binascii
+import socket
+import ssl
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from http import HTTPStatus
-from typing import Final, TypeAlias
+from typing import Final
 
 import h11
 import trio
+
+from ..clients.tls import Stream
 
 #: The size limits for a request's headers and its body, which is ignored.
 HEAD_MAX: Final = 16 * 1024
@@ -23,6 +25,8 @@ PARTING_MAX: Final = 2**20
 TEXT: Final = "text/plain; charset=utf-8"
 
 _RECEIVE: Final = 16 * 1024
+#: The first byte of a TLS connection. No HTTP request begins with it.
+_HANDSHAKE: Final = b"\x16"
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,14 +48,23 @@ def refusal(status: int, text: str, *headers: tuple[str, str], last: bool = Fals
 #: The response that requests authentication.
 UNAUTHORIZED: Final = refusal(
     401,
-    "Basic authentication is required, as a user who may run INFO.",
-    ("WWW-Authenticate", 'Basic realm="shardkv metrics", charset="UTF-8"'),
+    "Log in with the user name default and the node's password, or as an ACL user who may run INFO.",
+    ("WWW-Authenticate", 'Basic realm="shardkv: the user name is default, or an ACL user", charset="UTF-8"'),
 )
 
-Answering: TypeAlias = Callable[[h11.Request], Awaitable[Answer]]
+type Answering = Callable[[h11.Request], Awaitable[Answer]]
 
 
-async def serve(stream: trio.SocketStream, answer: Answering) -> None:
+async def secured(stream: trio.SocketStream, context: ssl.SSLContext | None) -> Stream:
+    """The stream inside TLS if the peer begins with a handshake, and otherwise the stream itself. Raises OSError."""
+    if context is not None:
+        with trio.move_on_after(PATIENCE_SECONDS):
+            if await stream.socket.recv(1, socket.MSG_PEEK) == _HANDSHAKE:
+                return trio.SSLStream(stream, context, server_side=True, https_compatible=True)
+    return stream
+
+
+async def serve(stream: Stream, answer: Answering) -> None:
     """Answer the requests of a connection until its peer closes it or violates the protocol. Closes nothing. Raises
     BrokenResourceError when the peer is gone."""
     http = h11.Connection(h11.SERVER, max_incomplete_event_size=HEAD_MAX)
@@ -73,8 +86,10 @@ async def serve(stream: trio.SocketStream, answer: Answering) -> None:
         http.start_next_cycle()
 
 
-async def _part(stream: trio.SocketStream) -> None:
+async def _part(stream: Stream) -> None:
     """Shut down gracefully, so that the response arrives even if the peer is still sending."""
+    if isinstance(stream, trio.SSLStream):
+        stream = stream.transport_stream
     await stream.send_eof()
     left = PARTING_MAX
     with trio.move_on_after(PARTING_SECONDS):
@@ -82,7 +97,7 @@ async def _part(stream: trio.SocketStream) -> None:
             left -= len(data)
 
 
-async def _request(http: h11.Connection, stream: trio.SocketStream) -> h11.Request | Answer | None:
+async def _request(http: h11.Connection, stream: Stream) -> h11.Request | Answer | None:
     """The next request, with its body discarded; an error response if it is invalid; None at EOF."""
     request: h11.Request | None = None
     body = 0
@@ -108,7 +123,7 @@ async def _request(http: h11.Connection, stream: trio.SocketStream) -> h11.Reque
         return refusal(fault.error_status_hint, f"Invalid HTTP request: {str(fault).partition(':')[0]}.", last=True)
 
 
-async def _send(http: h11.Connection, stream: trio.SocketStream, answer: Answer, head_only: bool) -> None:
+async def _send(http: h11.Connection, stream: Stream, answer: Answer, head_only: bool) -> None:
     if http.our_state not in (h11.IDLE, h11.SEND_RESPONSE):
         return  # no response can be sent
     headers = [
@@ -123,8 +138,14 @@ async def _send(http: h11.Connection, stream: trio.SocketStream, answer: Answer,
     await stream.send_all(b"".join(part or b"" for part in parts))
 
 
+def path_of(request: h11.Request) -> bytes:
+    """The request's target without its query."""
+    return request.target.partition(b"?")[0]
+
+
 def credentials(request: h11.Request) -> tuple[bytes, bytes] | None:
-    """The request's user name and password, if any. Malformed credentials match no user."""
+    """The request's user name and password, if any. Malformed credentials match no user. Some browsers do not show
+    the realm, so an empty name stands for the default user, as in AUTH."""
     for header, shown in request.headers:
         if header == b"authorization":
             scheme, _, rest = shown.partition(b" ")
@@ -132,5 +153,5 @@ def credentials(request: h11.Request) -> tuple[bytes, bytes] | None:
                 name, colon, password = base64.b64decode(rest, validate=True).partition(b":")
             except binascii.Error:
                 return b"", b""
-            return (name, password) if scheme.lower() == b"basic" and colon else (b"", b"")
+            return (name or b"default", password) if scheme.lower() == b"basic" and colon else (b"", b"")
     return None

@@ -6,8 +6,6 @@ long ones in pieces. This module needs prometheus-client, which takes a while to
 that at the first scrape.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import nullcontext
 from itertools import accumulate, chain
@@ -26,10 +24,10 @@ from prometheus_client.samples import Sample
 
 from shardkv.cluster.admin import describe
 from shardkv.commands.server.info.info import SECTIONS
-from shardkv.config.quoting import to_bytes
 from shardkv.engine.engine import Engine
 from shardkv.observation.wait_histogram import BOUNDS
 from shardkv.state.world import Facts
+from shardkv.utf8 import to_bytes
 
 from ..process.faults import Faults
 from .gauges import STANDING, readings, refusals
@@ -285,6 +283,12 @@ def _refusals(engine: Engine) -> Iterator[Metric]:
     for reason, applies in refusals(engine).items():
         family.add_metric((reason,), applies)
     yield family
+    if engine.readiness.busy is not None and (script := engine.scripts.running) is not None:
+        family = GaugeMetricFamily(
+            "redis_busy_script_seconds", "For how long a busy script has run.", labels=("script",)
+        )
+        family.add_metric((script.name,), engine.time.stopwatch() - script.started)
+        yield family
 
 
 def _errors(engine: Engine) -> Iterator[Metric]:

@@ -2,8 +2,6 @@
 it work unchanged. All have the prefix ``redis_``; the fields of CLUSTER INFO keep their names unless they are listed
 here."""
 
-from __future__ import annotations
-
 from typing import Final
 
 #: Values that go up and down.
@@ -88,6 +86,7 @@ GAUGES: Final = {
     "aof_last_cow_size": "aof_last_cow_size_bytes",
     "aof_current_size": "aof_current_size_bytes",
     "aof_base_size": "aof_base_size_bytes",
+    "shardkv_history_since": "history_since_timestamp_seconds",
     "aof_pending_rewrite": "aof_pending_rewrite",
     "aof_buffer_length": "aof_buffer_length",
     "aof_pending_bio_fsync": "aof_pending_bio_fsync",

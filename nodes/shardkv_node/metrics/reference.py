@@ -1,7 +1,5 @@
 """The reference of the metrics, from their names: ``python -m shardkv_node.metrics.reference`` prints it."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from .gauges import STANDING
@@ -25,7 +23,8 @@ Metrics with labels:
 | `redis_commands_total`, `redis_commands_duration_seconds_total`, `redis_commands_latencies_usec` | `cmd` |
 | `redis_latency_percentiles_usec` | `cmd`, `quantile` |
 | `redis_errors_total` | `err` |
-| `redis_refusing` | `reason`: `too_few_replicas`, `no_lease`, `slots_in_doubt` or `loading` |
+| `redis_refusing` | `reason`: `too_few_replicas`, `no_lease`, `slots_in_doubt`, `busy_script` or `loading` |
+| `redis_busy_script_seconds` | `script`: the SHA-1 of a script that has passed `busy-reply-threshold`, or a function |
 | `redis_quorum_wait_seconds`, a histogram of [held replies](monitoring.md#what-clients-wait-for) | `le` |
 | `redis_latency_spike_last`, `redis_latency_spike_duration_seconds` | `event_name` |
 | `redis_connected_slave_offset_bytes`, `redis_connected_slave_lag_seconds` | the replica |

@@ -1,7 +1,5 @@
 """The node's clocks: the only module that reads the time."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable, Iterator
@@ -10,13 +8,15 @@ from functools import partial
 from typing import Final
 
 if sys.platform == "linux":
-    _CLOCK = time.CLOCK_BOOTTIME
+    _read = partial(time.clock_gettime, time.CLOCK_BOOTTIME)
+elif sys.platform == "win32":  # No node runs there, but ``shardkv.Cluster`` imports this module before it says so.
+    _read = time.monotonic
 else:
-    _CLOCK = time.CLOCK_MONOTONIC
+    _read = partial(time.clock_gettime, time.CLOCK_MONOTONIC)
 
 #: Monotonic seconds, for durations. They go on while the machine is suspended, or a lease would outlive a suspension.
 #: The compiled rounds read the same clock.
-stopwatch: Final[Callable[[], float]] = partial(time.clock_gettime, _CLOCK)
+stopwatch: Final[Callable[[], float]] = _read
 
 
 def unix_ms() -> int:

@@ -1,12 +1,10 @@
 """How SORT ALPHA compares texts: by the locale of ``locale-collate``, which is the environment's if it is empty."""
 
-from __future__ import annotations
-
 import locale
 from collections.abc import Callable
-from typing import Final, TypeAlias
+from typing import Final
 
-Collation: TypeAlias = Callable[[bytes], str]
+type Collation = Callable[[bytes], str]
 
 #: Locales in which texts compare as their bytes do.
 _BYTEWISE: Final = frozenset({"c", "posix", "c.utf8", "c.utf-8"})

@@ -1,8 +1,6 @@
 """Kernel settings for the node and its children: OOM killer priority (``oom-score-adj``), CPU affinity (the
 ``-cpulist`` options) and transparent huge pages (``disable-thp``). Linux only; elsewhere the options do nothing."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 from collections.abc import Callable
@@ -84,7 +82,7 @@ class KernelSettings:
         """Disable transparent huge pages for this process."""
         try:
             refused = ctypes.CDLL(None, use_errno=True).prctl(_PR_SET_THP_DISABLE, 1, 0, 0, 0)
-        except (OSError, AttributeError):
+        except OSError, AttributeError:
             refused = -1
         if refused:
             self._log("warning", "Transparent huge pages are always on, and cannot be disabled for this process.")
@@ -110,7 +108,7 @@ def huge_pages_are_always_on(switch: Path = _HUGE_PAGES) -> bool:
 def _read_score() -> int | None:
     try:
         return int(_SCORE.read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
 
 

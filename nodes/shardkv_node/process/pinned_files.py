@@ -5,9 +5,6 @@ neither resident memory nor a descriptor, but keeps the contents when a file is 
 the installed file if that is still the same one, and otherwise the mapping.
 """
 
-from __future__ import annotations
-
-import ctypes
 import mmap
 import os
 import sys
@@ -30,23 +27,15 @@ PINNED: Final = (
     "prometheus_client",
     "pyroaring",
     "Stemmer",
-    "snowballstemmer",
     "msgspec",
     "regex",
 )
 _MODULE_SUFFIXES: Final = (".py", *EXTENSION_SUFFIXES)
 _DATA_SUFFIXES: Final = (".html", ".css", ".js")
 
-# Before Python 3.13 the module mmap holds a descriptor for each mapping.
-_mmap: Final = ctypes.CDLL(None).mmap
-_mmap.restype = ctypes.c_void_p
-_mmap.argtypes = (ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int, ctypes.c_int, ctypes.c_int, ctypes.c_long)
-_MAP_FAILED: Final = ctypes.c_void_p(-1).value
-
 
 class _Mapping(NamedTuple):
-    address: int
-    size: int
+    memory: mmap.mmap | bytes  #: An empty file cannot be mapped.
     identity: tuple[int, int]  #: device and inode
 
     def copy(self) -> str:
@@ -57,7 +46,7 @@ class _Mapping(NamedTuple):
         return path
 
     def contents(self) -> bytes:
-        return ctypes.string_at(self.address, self.size) if self.size else b""
+        return self.memory[:]
 
 
 _mappings: dict[str, _Mapping] = {}
@@ -69,16 +58,17 @@ def _pin(path: str) -> None:
         descriptor = os.open(path, os.O_RDONLY)
         try:
             status = os.fstat(descriptor)
-            address = _mmap(None, status.st_size or 1, mmap.PROT_READ, mmap.MAP_PRIVATE, descriptor, 0)
+            memory = mmap.mmap(descriptor, 0, access=mmap.ACCESS_READ, trackfd=False) if status.st_size else b""
         finally:
             os.close(descriptor)
-        if address != _MAP_FAILED:
-            _mappings[path] = _Mapping(address, status.st_size, (status.st_dev, status.st_ino))
+        _mappings[path] = _Mapping(memory, (status.st_dev, status.st_ino))
 
 
 def _is_replaced(path: str) -> bool:
     if path not in _mappings:
         return False
+    if not _mappings[path].memory:  # Nothing keeps its inode from being used again.
+        return True
     try:
         status = os.stat(path)
     except OSError:

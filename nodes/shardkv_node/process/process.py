@@ -1,7 +1,5 @@
 """Process utilities: descriptor limits, memory figures, the pid file and daemonizing."""
 
-from __future__ import annotations
-
 import gc
 import os
 import resource
@@ -27,7 +25,7 @@ def raise_descriptor_limit(clients: int) -> int:
         for target, ceiling in ((wanted, hard), (wanted, wanted), (hard, hard)):
             try:
                 resource.setrlimit(resource.RLIMIT_NOFILE, (target, ceiling))
-            except (OSError, ValueError):
+            except OSError, ValueError:
                 continue
             soft = target
             break

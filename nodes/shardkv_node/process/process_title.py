@@ -1,13 +1,11 @@
 """The process title of the node (``set-proc-title``, ``proc-title-template``), and of its saving children."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 
 from shardkv.config import Config
-from shardkv.config.quoting import to_bytes
 from shardkv.config.templates import filled
+from shardkv.utf8 import to_bytes
 
 from ..platforms import set_title
 

@@ -9,8 +9,6 @@ A name may have moved, and its former address may belong to another server by no
 - ``reached`` never waits. It returns the address with which a connection to a peer last succeeded.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 import threading
@@ -19,7 +17,7 @@ from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass
 from math import inf
-from typing import Final, TypeAlias
+from typing import Final
 
 import trio
 
@@ -36,7 +34,7 @@ MOST_NAMES: Final = 4096
 _FIRST_POLL_SECONDS: Final = 0.001
 _LONGEST_POLL_SECONDS: Final = 0.05
 
-Addresses: TypeAlias = tuple[str, ...]
+type Addresses = tuple[str, ...]
 
 
 def is_address(host: str) -> bool:

@@ -4,12 +4,11 @@ A part of the node has a method ``start``, which gets the node's nursery and sta
 independent of each other, whereas a task that has a nursery of its own would cancel its children when it fails.
 """
 
-from __future__ import annotations
-
+from collections import deque
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import Final, TypeAlias
+from typing import Final
 
 import trio
 from trio.lowlevel import RunVar
@@ -22,7 +21,7 @@ from .faults import Faults
 RESTART_SECONDS: Final = 0.1
 _FATAL: Final = "This has interrupted code that keeps the data safe."
 
-_Work: TypeAlias = Callable[[], Awaitable[object]]
+type _Work = Callable[[], Awaitable[object]]
 _faults: Final = RunVar[Faults | None]("faults")
 
 
@@ -54,6 +53,33 @@ def start_task(
     else:
         with suppress(RuntimeError):  # The nurseries of a stopping node close in any order, before its last round.
             nursery.start_soon(run, name=what)
+
+
+class Inbox[T]:
+    """Items that any thread may pass to one task."""
+
+    def __init__(self) -> None:
+        self.items: deque[T] = deque()
+        self._wake: Callable[[], None] = lambda: None
+
+    def put(self, item: T) -> None:
+        """Add an item, and wake the task."""
+        self.items.append(item)
+        with suppress(trio.RunFinishedError):
+            self._wake()
+
+    async def wait(self) -> None:
+        """Return when there is an item."""
+        while not self.items:
+            has_come = trio.Event()
+            self._wake = partial(trio.lowlevel.current_trio_token().run_sync_soon, has_come.set)
+            if not self.items:
+                await has_come.wait()
+
+    async def get(self) -> T:
+        """Remove and return the oldest item."""
+        await self.wait()
+        return self.items.popleft()
 
 
 async def _run_vital(work: _Work) -> None:

@@ -1,8 +1,7 @@
 """Timed tasks: active expiry, background freeing, packing and compaction, client timeouts and rate sampling."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
+from math import inf
 from typing import Final
 
 import trio
@@ -58,9 +57,12 @@ async def expire_keys(engine: Engine, reactor: Reactor) -> None:
 
     def rest() -> Rest:
         expiring = engine.keys.expiring
-        if expiring.has_deadlines or expiring.owes_visits:
+        seconds = expiring.seconds_to_next(clock.unix_ms())
+        if not seconds:
             return HAS_WORK
-        return Rest(every=1.0) if expiring.has_work else UNTIL_WOKEN
+        if seconds == inf:
+            return Rest(every=1.0) if expiring.has_work else UNTIL_WOKEN
+        return Rest(seconds, every=1.0, under_requests=0.0)  # The period notices a step of the wall clock.
 
     while True:
         hz: int = engine.config.hz

@@ -1,7 +1,5 @@
 """The node's replication manager: performs the I/O for ``shardkv.state.replication.replication``."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Awaitable, Callable, Iterator
 from math import inf
@@ -15,11 +13,12 @@ from shardkv.replication.history import ANCESTOR_FIELD, WRITTEN_FIELD
 from shardkv.replication.primary import Replica
 
 from ..clients.reactor import Reactor
-from ..disk.snapshots import Snapshots, number
+from ..disk.loading import number
+from ..disk.snapshots import Snapshots
 from ..process import clock
 from ..process.periodic import HAS_WORK, Rest, repeat
 from ..process.tasks import start_task
-from .demanded_fsyncs import DemandedFsyncs
+from .fsync_reports import FsyncReports
 from .replica_client import ReplicaClient
 from .retention import Retention
 from .snapshot_sending import SnapshotSender
@@ -50,13 +49,13 @@ class ReplicationManager:
         self._snapshots = snapshots
         self._append_only = append_only
         self._replication = engine.replication
-        self.client = ReplicaClient(engine, reactor, log, tls, append_only.writer.commit)
+        self.retention = Retention(engine, snapshots, append_only, children)
+        self.client = ReplicaClient(
+            engine, reactor, log, tls, append_only.writer.commit, snapshots.files, self.retention
+        )
         self.sender = SnapshotSender(engine, reactor, snapshots, children, log)
         self.client.loaded.append(append_only.restart_after_sync)
-        self.retention = Retention(engine, append_only, log) if engine.config.cluster_enabled else None
-        if self.retention is not None:
-            self.client.before_replacing = self.retention.before_full_sync
-        self._fsyncs = DemandedFsyncs(engine, reactor, append_only.writer, self._after_round)
+        self._fsyncs = FsyncReports(engine, reactor, self._after_round)
         self._could_not_log = False
         self.role_changed: Callable[[], None] = lambda: None
         engine.replication.downstream.transport = self
@@ -87,12 +86,15 @@ class ReplicationManager:
         """Until cancelled."""
         async with trio.open_nursery() as nursery:
             start_task(nursery, "Following the primary", self.client.run, vital=True)
-            if self.retention is not None:
-                start_task(nursery, "Deleting replaced data", self.retention.run)
+            start_task(nursery, "Deleting replaced data", self.retention.run)
             await repeat(TICK_SECONDS, self._tick, self._rest)
 
     def _rest(self) -> Rest:
-        if self._could_not_log or self.client.cannot_log or not (seconds := self._replication.seconds_to_tick()):
+        if (
+            self._could_not_log
+            or self._engine.readiness.cannot_log
+            or not (seconds := self._replication.seconds_to_tick())
+        ):
             return HAS_WORK
         is_alone = seconds == inf and not self._engine.config.cluster_enabled and not self._replication.is_replica
         return Rest(seconds, every=inf if is_alone else 1.0)  # The tick also keeps the engine's time from getting old.
@@ -100,9 +102,9 @@ class ReplicationManager:
     def _tick(self) -> None:
         self._engine.time.begin(clock.unix_ms())
         self._fsyncs.note_offset()
-        if self._could_not_log and not self.client.cannot_log:
+        if self._could_not_log and not self._engine.readiness.cannot_log:
             self.client.resume_stream()
-        self._could_not_log = self.client.cannot_log
+        self._could_not_log = self._engine.readiness.cannot_log
         self._replication.tick()
         self._reactor.flush_woken()
 
@@ -120,7 +122,7 @@ class ReplicationManager:
             yield b"repl-stream-db", b"%d" % replication.selected
             yield b"repl-id", history.id.encode()
             yield b"repl-offset", b"%d" % history.offset
-            if self._engine.config.cluster_enabled and history.second_offset > 0:
+            if history.second_offset > 0:
                 yield ANCESTOR_FIELD, b"%b:%d" % (history.id2.encode(), history.second_offset - 1)
         if self._engine.config.cluster_enabled and (written := replication.written()):
             yield WRITTEN_FIELD, b"%d" % written

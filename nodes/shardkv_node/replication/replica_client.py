@@ -1,11 +1,9 @@
 """The replica's I/O: one task that connects to the primary and performs the effects of ``ReplicaLink``."""
 
-from __future__ import annotations
-
 import socket
 import traceback
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Final
 
@@ -37,10 +35,12 @@ from ..clients.polled import Polled, send_all
 from ..clients.reactor import Reactor
 from ..clients.tls import SecureSocket, Tls
 from ..cluster.dialling import dial, unwrapped
-from ..disk.snapshots import number
+from ..disk.loading import number
+from ..disk.own_files import OwnFiles
 from ..process import clock
 from ..process.periodic import this_task_is_routine, wake_jobs
 from .replica_intake import Intake, IntakeFault
+from .retention import Retention
 
 #: Bytes per read, of the stream and of a snapshot.
 RECEIVE: Final = 1 << 17
@@ -51,7 +51,14 @@ class ReplicaClient:
     """Serves ``Replication.link`` for as long as there is one."""
 
     def __init__(
-        self, engine: Engine, reactor: Reactor, log: Callable[[str, str], None], tls: Tls, commit: Callable[[], None]
+        self,
+        engine: Engine,
+        reactor: Reactor,
+        log: Callable[[str, str], None],
+        tls: Tls,
+        commit: Callable[[], None],
+        files: OwnFiles,
+        retention: Retention,
     ) -> None:
         """``commit`` writes the AOF."""
         self._engine = engine
@@ -70,7 +77,8 @@ class ReplicaClient:
         self._same_history = False
         self._read_fault = ""  #: the last read error
         self._todo: deque[Effect] = deque()
-        self.before_replacing: Callable[[Mapping[bytes, bytes]], None] = lambda remarks: None  #: gets the AUX fields
+        self._files = files
+        self._retention = retention
         self.loaded: list[Callable[[], None]] = []  #: called when all data have been replaced
         self._unreachable: frozenset[tuple[str, int]] = frozenset()  #: set by DEBUG PARTITION
         self.may_dial: Callable[[], bool] = lambda: True  #: whether the primary's address is confirmed
@@ -107,13 +115,6 @@ class ReplicaClient:
         """Whether a simulated partition separates this node from its primary."""
         return self._replication.address in self._unreachable
 
-    @property
-    def cannot_log(self) -> bool:
-        """Whether a restart would lack what is applied now. A replica of a cluster then waits for its disk."""
-        config = self._engine.config
-        strict = config.cluster_enabled and not config.replica_ignore_disk_write_errors
-        return strict and self._engine.readiness.disk_fault is not None
-
     def resume_stream(self) -> None:
         """Process the buffered stream again, even without new data."""
         self._wait.cancel()
@@ -123,7 +124,7 @@ class ReplicaClient:
         quorum durability the AOF is written first."""
         if self._engine.config.durability == "quorum":
             self._commit()
-        if self._sock is not None and not self._partitioned and not self.cannot_log:
+        if self._sock is not None and not self._partitioned and not self._engine.readiness.cannot_log:
             try:
                 self._sock.send(data)
             except OSError:
@@ -166,11 +167,11 @@ class ReplicaClient:
             data = await self._receive(link)
             now = clock.stopwatch()
             self._engine.time.begin(clock.unix_ms())
-            if link.streams and self.cannot_log:
+            if link.streams and self._engine.readiness.cannot_log:
                 self._give_up(link, CannotLog())
             elif data is None:
-                fsynced = replication.downstream.transport.aof_offset()
-                self._todo += link.tick(now, replication.history.offset, replication.offer(), fsynced)
+                offset, fsynced = replication.acknowledgeable, replication.downstream.transport.aof_offset()
+                self._todo += link.tick(now, offset, replication.offer(), fsynced)
             elif data:
                 self._engine.statistics.stats.replication_bytes_in += len(data)
                 self._todo += link.received(data, now)
@@ -295,7 +296,7 @@ class ReplicaClient:
     async def _dial(self, link: ReplicaLink, host: str, port: int) -> None:
         reason = "timed out"
         with trio.move_on_after(link.settings.timeout):
-            while self._partitioned or self.cannot_log or not self.may_dial():
+            while self._partitioned or self._engine.readiness.cannot_log or not self.may_dial():
                 with trio.CancelScope() as self._wait:
                     await trio.sleep_forever()
             try:
@@ -381,7 +382,7 @@ class ReplicaClient:
 
     def _begin_intake(self, link: ReplicaLink, size: int | None) -> None:
         try:
-            self._intake = Intake(self._engine, size, self._log, same_history=self._same_history)
+            self._intake = Intake(self._engine, self._files, size, self._log, same_history=self._same_history)
         except OSError as error:
             self._fail(link, f"Opening the temp file needed for MASTER <-> REPLICA synchronization: {error.strerror}")
 
@@ -400,8 +401,10 @@ class ReplicaClient:
             return
         try:
             await self._run_steps(link, intake.prove())
+            await self._run_steps(link, self._retention.save_what_is_replaced(intake.remarks))
+            await self._run_steps(link, intake.announce())
             intake.accept()
-            self.before_replacing(intake.remarks)
+            self._retention.before_full_sync(intake.remarks)
             self._log("notice", "MASTER <-> REPLICA sync: Loading DB in memory")
             replication.replacing()
             await self._run_steps(link, intake.steps())

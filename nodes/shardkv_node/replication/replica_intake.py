@@ -6,8 +6,6 @@ in at the end. Any other only checks the snapshot, and then loads it from a file
 ``dump.rdb`` stays until the new data is in memory.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Future
@@ -28,8 +26,8 @@ from shardkv.values.corruption import Malformed
 from .. import platforms
 from ..disk.background import POLL_SECONDS, start_thread
 from ..disk.durable_files import TempFile, close, sync_folder
-from ..disk.loading import database_finder, feed_steps, log_repairs, restore_definitions, size_of
-from ..disk.snapshots import number
+from ..disk.loading import database_finder, feed_steps, log_repairs, number, restore_definitions, size_of
+from ..disk.own_files import OwnFiles
 from ..process import clock
 
 #: A thread syncs a file that will be kept whenever so many bytes were added, so the final fsync has little to do.
@@ -41,13 +39,15 @@ class IntakeFault(Exception):
 
 
 class Intake:
-    """One snapshot: ``take`` for each chunk, then ``prove``, ``accept``, ``steps`` and in any case ``close``."""
+    """One snapshot: ``take`` for each chunk, then ``prove``, ``announce``, ``accept``, ``steps`` and in any case
+    ``close``."""
 
     def __init__(
-        self, engine: Engine, size: int | None, log: Callable[[str, str], None], *, same_history: bool
+        self, engine: Engine, files: OwnFiles, size: int | None, log: Callable[[str, str], None], *, same_history: bool
     ) -> None:
         """``same_history``: the old data is an earlier state of the new. Raises OSError."""
         self._engine = engine
+        self._files = files
         self._log = log
         config, choice = engine.config, engine.config.repl_diskless_load
         is_empty = not any(database.size for database in engine.keys.databases.opened)
@@ -66,7 +66,7 @@ class Intake:
         self._running_sync: Future[object] | None = None
         if not is_diskless:
             if config.dbfilename and (config.save or config.appendonly or not config.rdb_del_sync_files):
-                self._path = Path(config.dir, config.dbfilename)
+                self._path = files.snapshot_path
             if self._path is not None or not is_empty:
                 self._file = TempFile(Path(config.dir, f"temp-{clock.unix_ms() // 1000}.{os.getpid()}.rdb"))
             return
@@ -159,6 +159,19 @@ class Intake:
             while self._advance_sync():
                 yield POLL_SECONDS
 
+    def announce(self) -> Iterator[float]:
+        """Prepare for the file to become the node's snapshot. Yields the seconds to sleep while the disk is working."""
+        if self._file is None or self._path is None:
+            return
+        with self._giving_up_file_on_error():
+            replacement = self._files.replace_snapshot(is_received=True)
+            self._path = replacement.path
+            if replacement.entry is not None:
+                recording = start_thread(partial(replacement.announce, self._file.path))
+                while not recording.done():
+                    yield POLL_SECONDS
+                recording.result()
+
     @property
     def remarks(self) -> Mapping[bytes, bytes]:
         """The AUX fields that have arrived."""
@@ -226,6 +239,7 @@ class Intake:
             return
         with self._giving_up_file_on_error():
             self._file.rename(self._path)
+            self._files.snapshot_stored(self._path)
             start_thread(partial(self._sync_folder, self._path.parent))
 
     def _sync_folder(self, folder: Path) -> None:

@@ -4,8 +4,6 @@ A replica's connection stays with the reactor, which sends nothing during the tr
 duplicate descriptor. Dropping the replica shuts the socket down, which ends any wait here.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 import socket
@@ -139,6 +137,7 @@ class SnapshotSender:
             )
         else:
             self._snapshots.save_in_background(lambda outcome: self._file_done(path, outcome, remove=False))
+            path = self._snapshots.path  # The save may have had to take another name.
         self._idle_file = apart or not self._engine.config.save
         self._engine.replication.syncs.snapshot_begins(order)
 

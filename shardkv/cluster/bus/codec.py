@@ -8,24 +8,31 @@ before memory is allocated.
 Two rules allow rolling upgrades: unknown trailing fields are ignored, and missing fields take their default.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import enum
-import types
 from collections.abc import Callable, Mapping
 from math import isfinite
 from operator import attrgetter
-from typing import Any, NewType, TypeAlias, Union, get_args, get_origin, get_type_hints
+from typing import Any, NewType, TypeAliasType, Union, get_args, get_origin, get_type_hints
+
+from shardkv.releases import REFUSAL
 
 ITEMS_MAX = 4096  # per array: more than any gossip section needs; an array header allocates at most 32 KB
 INT_MIN, INT_MAX = -(2**63), 2**63 - 1
 
-Check: TypeAlias = Callable[[Any], Any]
+type Check = Callable[[Any], Any]
 
 
 class Malformed(ValueError):
     """Values that do not match the schema. Internal to the bus: readers report it as a ``fault``."""
+
+
+class Outdated(Malformed):
+    """A header from a release before ``releases.OLDEST_PEER``. Its sender listens on ``bus_port``."""
+
+    def __init__(self, bus_port: int) -> None:
+        super().__init__(REFUSAL)
+        self.bus_port = bus_port
 
 
 def _int(value: Any) -> int:
@@ -88,12 +95,14 @@ class Compiler:
 
     def hint(self, hint: Any) -> tuple[Check, Check]:
         """The reader and writer for a type hint. Raises ``TypeError`` if it is unsupported."""
+        if isinstance(hint, TypeAliasType):
+            return self.hint(hint.__value__)
         while isinstance(hint, NewType):
             hint = hint.__supertype__
         if hint in self.SCALARS:
             return self.SCALARS[hint], _same
         origin, args = get_origin(hint), get_args(hint)
-        if origin in (Union, types.UnionType):
+        if origin is Union:
             return self._optional(hint, args)
         if origin is tuple and all(arg in (bytes, str, bool) for arg in args):
             return _plain_row(args), _same

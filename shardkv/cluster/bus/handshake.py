@@ -8,7 +8,10 @@ The dialer sends first::
     Proof                              ->                 only with a cluster-auth-secret on both sides
                                        <- Proof           only after the dialer's was right
 
-An unauthenticated dialer therefore receives only a Hello. Proofs and keys are derived from the exact bytes of both
+An acceptor answers the Hello of an outdated node with a ``Refusal`` alone. After a Hello that node would log only that
+the versions differ, and not the way on (``shardkv/releases.py``).
+
+An unauthenticated dialer receives only a Hello. Proofs and keys are derived from the exact bytes of both
 Hellos, so version, capabilities and nonces cannot be altered in transit. A proof includes its role, which prevents
 reflection. If only one side has a secret, the link is refused and both sides can log why.
 
@@ -23,19 +26,20 @@ direction. An on-path attacker cannot inject, change, replay, reorder or omit fr
 recorded proof, so a secret or password must be long and random. For confidentiality use ``tls-cluster yes``.
 """
 
-from __future__ import annotations
-
 import enum
 import hashlib
 import hmac
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from shardkv import __version__
+from shardkv.releases import REFUSAL
+
 from ..events import Credential
 from .codec import Malformed
 from .wire import VERSION, Codec, FrameCutter, frame
 
-OLDEST = 1  # the oldest version of a peer that this build still understands
+OLDEST = 10  # the version of the bus that ``releases.OLDEST_PEER`` has
 NONCE_SIZE = 32
 SEAL_SIZE = 16  # bytes of truncated HMAC: a forgery succeeds with 2**-128, and one failure closes the link
 NUMBER_SIZE = 8
@@ -43,7 +47,6 @@ SEAL_OVERHEAD = NUMBER_SIZE + SEAL_SIZE
 SETUP_LIMIT = 4096  # bytes per handshake frame: the most that is buffered for an unauthenticated peer
 CAPABILITIES_MAX = 64
 PASSWORDS_MAX = 16  # that a node proves or checks
-PASSWORD_VERSION = 6  # the first version that can prove a password
 
 
 class Role(enum.StrEnum):
@@ -70,6 +73,8 @@ class Hello:
     password: bool = False
     joins: bytes = b""
     """The dialer of a pub/sub link names the link that it belongs to, by the nonce with which it dialled that one."""
+    release: str = ""
+    """The sender's ``shardkv_version``. It is empty if the sender has the version ``OLDEST`` of the bus."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -185,7 +190,7 @@ class Handshake:
         self._secrets = (secret, accepted) if accepted and role is Role.ACCEPTOR else (secret,)
         self._passwords = () if secret else passwords[:PASSWORDS_MAX]
         offered = tuple(sorted((capabilities or {}).items()))
-        self._mine = Hello(version, OLDEST, nonce, bool(secret), offered, bool(self._passwords), joins)
+        self._mine = Hello(version, OLDEST, nonce, bool(secret), offered, bool(self._passwords), joins, __version__)
         self._mine_packed = SETUP.pack(self._mine)
         self._theirs: Hello | None = None
         self._transcript = b""
@@ -205,12 +210,9 @@ class Handshake:
     @property
     def credential(self) -> Credential:
         """Whether the peer has proven a password. It is valid once ``agreed`` is set."""
-        assert self._theirs is not None
         if not self._passwords:
             return Credential.NOT_NEEDED
-        if self.sealer is not None:
-            return Credential.PROVEN
-        return Credential.MISSING if self._theirs.version >= PASSWORD_VERSION else Credential.UNSUPPORTED
+        return Credential.MISSING if self.sealer is None else Credential.PROVEN
 
     def start(self) -> bytes:
         """The first bytes to send: a Hello for the dialer, nothing for the acceptor."""
@@ -253,11 +255,11 @@ class Handshake:
     def _greeted(self, theirs: Hello, packed: bytes) -> bytes:
         self._theirs = theirs
         mine, acceptor = self._mine_packed, self._role is Role.ACCEPTOR
-        reply = frame(mine) if acceptor else b""
+        reply = frame(mine) if acceptor and theirs.version >= OLDEST else b""
         why = self._reason_to_refuse(theirs)
         if why is not None:
             self.fault = why[0]
-            return reply + _refusal(why[1])
+            return reply + refusal(why[1])
         dialed, accepted = (packed, mine) if acceptor else (mine, packed)
         self._transcript = hashlib.sha256(dialed).digest() + hashlib.sha256(accepted).digest()
         if not self._secret and not (self._passwords and theirs.password):
@@ -273,9 +275,10 @@ class Handshake:
         mine = self._mine
         if len(theirs.nonce) != NONCE_SIZE or theirs.nonce == mine.nonce or len(theirs.capabilities) > CAPABILITIES_MAX:
             return ("invalid Hello",) * 2
-        if min(mine.version, theirs.version) < max(mine.oldest, theirs.oldest):
-            versions = f"{mine.oldest}-{mine.version} and {theirs.oldest}-{theirs.version}"
-            return (f"bus versions {versions} are incompatible",) * 2
+        if theirs.version < mine.oldest:
+            return (REFUSAL,) * 2
+        if mine.version < theirs.oldest:
+            return (f"the bus of release {mine.release} is too old for release {_printable(theirs.release)}",) * 2
         if mine.secret and not theirs.secret:
             return "the peer has no cluster-auth-secret, this node has one", "cluster-auth-secret is required here"
         if theirs.secret and not mine.secret:
@@ -286,7 +289,7 @@ class Handshake:
         self.proven_secret = next((secret for secret in self._secrets if self._is_proof(secret, message.proof)), b"")
         if not self.proven_secret:
             self.fault = "the peer has a different cluster-auth-secret"
-            return _refusal("wrong cluster-auth-secret")
+            return refusal("wrong cluster-auth-secret")
         return self._seal(self.proven_secret)
 
     def _password_proven(self, proofs: tuple[bytes, ...]) -> bytes:
@@ -323,7 +326,8 @@ class Handshake:
         self.agreed = Agreed(version, shared, self.sealer is not None)
 
 
-def _refusal(reason: str) -> bytes:
+def refusal(reason: str) -> bytes:
+    """The frame that ends a handshake at any point, and makes the peer log this reason."""
     return frame(SETUP.pack(Refusal(reason)))
 
 

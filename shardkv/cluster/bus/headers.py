@@ -2,33 +2,29 @@
 
 A header has more than 2 KB, and seldom changes in anything but the sender's offset, key count and position. In place of
 a header that has not changed, a payload has an empty array. In place of one that differs only in those three fields, it
-has an array of them. Versions before 0.8.0 get every header whole. A message of a type that the receiver does not know
-does not count as the last.
+has an array of them. A message of a type that the receiver does not know does not count as the last.
 """
-
-from __future__ import annotations
 
 from dataclasses import fields
 from operator import attrgetter
 from typing import Any, Final
 
 from ..failover.position import Position
-from .codec import Compiler, Malformed
+from .codec import Compiler, Malformed, Outdated
 from .messages import MESSAGES, Header, Message
 from .probes import Signal
 from .wire import FRAME_LIMIT, Codec
 
-FIRST_VERSION: Final = 8
-"""The first version of the bus that reads shortened headers."""
-
 _NAMES: Final = [field.name for field in fields(Header)]
 _PROGRESS: Final = ("offset", "keys", "position")
 _PLACES: Final = [_NAMES.index(name) for name in _PROGRESS]
+#: Some outdated releases have the same version of the bus as the oldest peer. Their headers lack this field.
+_FIRST_FIELD_OF_OLDEST_PEER: Final = _NAMES.index("requested_until")
 _all_fields = attrgetter(*_NAMES)
 _progress = attrgetter(*_PROGRESS)
 _other_fields = attrgetter(*(name for name in _NAMES if name not in _PROGRESS))
 _read_header, _write_header = Compiler().record(Header)
-_read_progress, _write_progress = Compiler().hint(tuple[int, int, Position | None])
+_read_progress, _write_progress = Compiler().hint(tuple[int, int, Position])
 _CODEC: Final = Codec(MESSAGES, compiler=Compiler(Header))
 
 
@@ -62,7 +58,10 @@ class LinkDecoder:
         if row[1] not in MESSAGES or len(row) < 3:
             return _CODEC.read(row)
         if type(row[2]) is not tuple or len(row[2]) > len(_PROGRESS):
-            self._header = _read_header(row[2])
+            header = _read_header(row[2])
+            if len(row[2]) <= _FIRST_FIELD_OF_OLDEST_PEER:
+                raise Outdated(header.bus_port)
+            self._header = header
         elif self._header is None:
             raise Malformed("the first header of a link is incomplete")
         elif row[2]:

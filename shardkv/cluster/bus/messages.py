@@ -7,18 +7,18 @@ Each message carries its sender's full ``Header``: epochs, role, slots and addre
 until something in it changes.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import Final, TypeAlias
+from typing import Final
 
 from ..failover.position import Position
 from ..quorum.in_sync import Copy, InSync
+from ..quorum.wishes import Wish
 from ..topology.nodes import Leader
-from ..voters.records import VoterList
+from ..voters.records import NO_LIST, VoterList
 
-VERSION: Final = 10
-"""The version of the bus, which rises when the messages change. ``handshake`` has the oldest supported one."""
+VERSION: Final = 13
+"""The version of the bus. When the messages change, it becomes the minor number of the release that changes them.
+``handshake`` has the oldest supported one."""
 
 PAUSED: Final = 1
 """Header.mflags: the sender is a primary that has paused its writes for a manual failover."""
@@ -36,7 +36,7 @@ UNCONFIRMED: Final = 64
 """Header.mflags: the sender is a primary that another node may have replaced (``confirmation.py``)."""
 STOPPING: Final = 128
 """Header.mflags: the sender is about to stop, so clients should take it off their slot maps (``describe.py``), and its
-primary should ask another replica to take over. Versions before 0.11.0 ignore it."""
+primary should ask another replica to take over."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,27 +74,25 @@ class Header:
     strays: bytes = b""
     """The slots of which a primary holds keys without owning them, and those that it has offered to another node. The
     format is that of ``slots``, and the field is empty if there are none (``strays.py``)."""
-    voters: VoterList | None = None
-    """The voter list that the sender uses. It is None if the sender's release has no voter lists."""
+    voters: VoterList = NO_LIST
+    """The voter list that the sender uses."""
     endpoint_port: int = 0
     relay_key: bytes = b""
     """The key with which other nodes sign the connections that they relay to the sender. It is empty if the sender has
     no endpoint port (``front.py``)."""
-    position: Position | None = None
-    """How many of its shard's writes the sender has. Versions before 0.5.0 do not send it."""
-    shared: bytes | None = None
-    """The digest of the cluster-wide options and users that the sender has stored. It is None if the sender's release
-    has none."""
+    position: Position = Position()  # noqa: RUF009  # it is immutable
+    """How many of its shard's writes the sender has."""
+    shared: bytes = b""
+    """The digest of the cluster-wide options and users that the sender has stored."""
     takes_secret: bool = False
     """Whether other nodes can log in to the sender with the cluster's secret."""
     replica_port: int = 0
     process: int = 0
-    """A random number that the sender has drawn at its start (``clones.py``). Versions before 0.7.0 do not send it."""
-    hint: bytes | None = None
-    """The value against which the sender's next busy hint is checked (``busy.py``). It is None if the sender's release
-    knows no such hints."""
-    version: int = 0
-    """The sender's version of the bus. Versions before 0.8.0 do not send it."""
+    """A random number that the sender has drawn at its start (``clones.py``)."""
+    hint: bytes = b""
+    """The value against which the sender's next busy hint is checked (``busy.py``)."""
+    version: int = VERSION
+    """The sender's version of the bus. Only ``releases.OLDEST_PEER`` reads it."""
     summary: bytes = b""
     """The summary of the sender's view, if it has a voter list (``summary.py``)."""
     leader: Leader | None = None
@@ -102,11 +100,14 @@ class Header:
     fence: int = 0
     """The least offset with which a replica may replace the sender (``migration/fencing.py``)."""
     metrics_port: int = 0
-    given_up: int | None = None
-    """A checksum of the IDs that the sender has given up (``given_up.py``). Versions before 0.10.0 do not send it."""
+    given_up: int = 0
+    """A checksum of the IDs that the sender has given up (``given_up.py``)."""
     requested_until: float | None = None
-    """``MfStart.until`` of the failover for which the sender pauses its writes. It is None without a pause, and if
-    the sender or that replica runs a version before 0.12.0."""
+    """``MfStart.until`` of the failover for which the sender pauses its writes. It is None without a pause."""
+    wish: Wish = Wish.UNSPOKEN
+    """Which durability the sender's options ask for (``quorum/agreement.py``)."""
+    has_quorum: bool = False
+    """Whether ``durability quorum`` is in force on the sender."""
 
 
 @dataclass(slots=True)
@@ -186,7 +187,7 @@ class Publish:
 
 @dataclass(frozen=True, slots=True)
 class PublishBatch:
-    """The channels and payloads of several PUBLISH or SPUBLISH commands. Versions before 0.9.0 get each singly."""
+    """The channels and payloads of several PUBLISH or SPUBLISH commands."""
 
     header: Header
     messages: tuple[tuple[bytes, bytes], ...]
@@ -224,45 +225,42 @@ class Update:
     config_epoch: int
     slots: bytes
     shard: str = ""
-    """The shard of that node. Versions before 0.9.0 do not send it."""
+    """The shard of that node."""
     uncertain: bytes = b""
     """Those of the slots that no other shard should give up for this claim (``slot_claims.py``)."""
     leader: Leader | None = None
     released: bytes = b""
-    """The slots that the receiver claims, but has given away since (``rollbacks.py``). Versions before 0.12.0 do not
-    send it."""
+    """The slots that the receiver claims, but has given away since (``rollbacks.py``)."""
 
 
 @dataclass(frozen=True, slots=True)
 class AuthRequest:
-    """A replica's request for a failover vote in ``epoch``, which is to count for ``seconds``. ``sent`` is its time.
-    Versions before 0.8.0 send neither number, and ask for one second in ``header.current_epoch``."""
+    """A replica's request for a failover vote in ``epoch``, which is to count for ``seconds``. ``sent`` is its time."""
 
     header: Header
-    sent: float = 0.0
-    epoch: int = 0
-    seconds: float = 1.0
+    sent: float
+    epoch: int
+    seconds: float
 
 
 @dataclass(frozen=True, slots=True)
 class AuthAck:
-    """Grants the ``AuthRequest`` with the same fields. Versions before 0.8.0 vote in ``header.current_epoch``, and
-    those before 0.6.0 may echo no time."""
+    """Grants the ``AuthRequest`` with the same fields."""
 
     header: Header
-    sent: float = 0.0
-    epoch: int = 0
-    seconds: float = 1.0
+    sent: float
+    epoch: int
+    seconds: float
 
 
 @dataclass(frozen=True, slots=True)
 class MfStart:
     """A replica's request that its primary pause writes for a manual failover, which times out at ``until``. That and
-    ``sent`` are times on the replica's clock. Versions before 0.12.0 send neither."""
+    ``sent`` are times on the replica's clock."""
 
     header: Header
-    sent: float = 0.0
-    until: float | None = None
+    sent: float
+    until: float
 
 
 @dataclass(frozen=True, slots=True)
@@ -308,7 +306,7 @@ class SyncRequest:
 @dataclass(frozen=True, slots=True)
 class SyncAck:
     """The reply to the ``SyncRequest`` with the same three numbers. ``copy_id``: the sender's copy id. ``known``: its
-    record for the shard, if it refuses. ``knows_standby``: its release reads ``SyncRequest.standby``.
+    record for the shard, if it refuses. ``knows_standby`` is always True, and ``releases.OLDEST_PEER`` needs it.
 
     While the sender is still writing a later change of the set to its disk, it answers with the number 1. That renews
     the lease, and a second reply follows."""
@@ -320,7 +318,7 @@ class SyncAck:
     agreed: bool
     copy_id: str
     known: InSync | None = None
-    knows_standby: bool = False
+    knows_standby: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -377,7 +375,7 @@ class VotersAck:
     epoch: int
     recorded: bool
     records: tuple[tuple[str, InSync], ...] | None = None
-    """In a confirmation, the sender's record of each shard. Versions before 0.9.0 do not send it."""
+    """In a confirmation, the sender's record of each shard."""
     has_stored: bool = False
     """The records of the request are on the sender's disk."""
 
@@ -428,10 +426,10 @@ class OfferOutcome:
     """The first sender and the last receiver, if a third node passes the message on."""
 
 
-Published: TypeAlias = Publish | PublishShard | PublishBatch | PublishPart
+Published = Publish | PublishShard | PublishBatch | PublishPart
 """The messages that carry clients' data."""
 
-Message: TypeAlias = (
+type Message = (
     Ping
     | Pong
     | Meet

@@ -8,8 +8,6 @@ The bus checks its links once a second, and counts these checks in place of the 
 therefore does not hold that against its peers.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum
 from math import ceil
@@ -17,8 +15,6 @@ from typing import Final
 
 from ..timing import SILENCE
 
-FIRST_VERSION: Final = 10
-"""The first version of the bus that answers probes and accepts pub/sub links."""
 CHECK_SECONDS: Final = 1.0
 DEAD_SECONDS: Final = 4
 """A link is dead if it has been silent for a node timeout and this many seconds."""
@@ -37,11 +33,6 @@ class Schedule:
 
     probe: int
     close: int
-
-    @property
-    def patience(self) -> int:
-        """The seconds that the peer has for its answer."""
-        return self.close - self.probe
 
 
 def schedule_of(node_timeout: float, *, is_outbound: bool) -> Schedule:

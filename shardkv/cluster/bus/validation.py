@@ -4,8 +4,6 @@ The codec checks types and sizes; this module checks content. Ids, addresses and
 of replies, so a space or newline in one could inject other fields.
 """
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING
 
@@ -79,7 +77,7 @@ def valid_header(header: Header) -> bool:
         and 0 <= header.endpoint_port < 65536
         and 0 <= header.replica_port < 65536
         and 0 <= header.metrics_port < 65536
-        and (header.voters is None or valid_voters(header.voters, header.current_epoch))
+        and valid_voters(header.voters, header.current_epoch)
         and (header.leader is None or valid_leader(header.leader, header.current_epoch))
     )
 

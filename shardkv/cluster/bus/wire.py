@@ -17,14 +17,12 @@ stops. Every size is checked before allocation: msgpack preallocates an array fr
 a few kilobytes of nested headers could take gigabytes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any, Protocol
 
 import msgpack
 
-from .codec import ITEMS_MAX, Compiler, Malformed
+from .codec import ITEMS_MAX, Compiler, Malformed, Outdated
 from .messages import MESSAGES, VERSION
 
 #: Bytes of a payload. A ping of a 1,000-node cluster is 2 KB of slots and 100 gossip entries, some 20 KB in all; with
@@ -200,6 +198,7 @@ class FrameReader:
         self._cutter = FrameCutter(codec.limit + overhead)
         self._last: tuple[bytes | None, Any] = (None, None)  # a payload and its message: heartbeats repeat
         self.fault: str | None = None
+        self.outdated: Outdated | None = None  # the fault, if it is that the peer is too old
         self.skipped = 0  # frames of a type that only a newer version knows
 
     def feed(self, data: bytes) -> list[Any]:
@@ -217,6 +216,8 @@ class FrameReader:
                     self.skipped += 1
                 else:
                     messages.append(message)
+        except Outdated as why:
+            self.fault, self.outdated = str(why), why
         except ValueError as why:  # Malformed, or a class that refuses values of the right type
             self.fault = str(why)
         else:

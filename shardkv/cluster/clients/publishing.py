@@ -9,8 +9,6 @@ Nothing can overtake the messages that are already in the sockets' buffers, whic
 are to be sent, the bus moves them to a connection of their own, of which the machine knows nothing.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from ..bus.messages import Publish, PublishBatch, Published, PublishPart, PublishShard, Receipt
@@ -46,7 +44,7 @@ def send_batch(core: Core, order: SendPublishBatch) -> None:
             continue
         core.watch_peer(peer)  # Pings find a dead link sooner than the bus's probes do.
         if peer.links.is_up and peer.arrivals.answered_on == peer.links.outbound:
-            _send(core, peer, order, messages)
+            _send(core, peer, messages)
         elif node.flags & FAILING or peer.published.waiting_bytes >= MOST_WAITING:
             count_dropped(core, len(order.messages))
         else:
@@ -59,7 +57,7 @@ def send_batch(core: Core, order: SendPublishBatch) -> None:
 def send_waiting(core: Core, peer: Peer) -> None:
     """A peer has answered on a new link, so send it the messages that have waited."""
     for order in _take_waiting(peer):
-        _send(core, peer, order, _messages(core, order))
+        _send(core, peer, _messages(core, order))
 
 
 def drop_waiting(core: Core, peer: Peer) -> None:
@@ -77,10 +75,8 @@ def _take_waiting(peer: Peer) -> list[SendPublishBatch]:
     return waiting
 
 
-def _send(core: Core, peer: Peer, order: SendPublishBatch, messages: list[Published]) -> None:
+def _send(core: Core, peer: Peer, messages: list[Published]) -> None:
     assert peer.links.outbound is not None
-    if len(order.messages) > 1 and peer.announced.release.reads_no_batches:
-        messages = [(PublishShard if order.sharded else Publish)(core.header, *each) for each in order.messages]
     for message in messages:
         core.send(peer.links.outbound, message)
 
@@ -98,7 +94,7 @@ def _messages(core: Core, order: SendPublishBatch) -> list[Published]:
 
 
 def confirm_receipt(core: Core, peer: Peer, link: int) -> None:
-    """Show a sender of messages that its link works. Before 0.9.0, its pings wait behind all of them."""
+    """Show a sender of messages that its link works. Its pings wait behind those that are in the sockets' buffers."""
     if core.now >= peer.published.receipt_sent + core.settings.node_timeout * HINT_INTERVAL:
         peer.published.receipt_sent = core.now
         core.send(link, Receipt(core.header))

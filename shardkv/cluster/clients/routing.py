@@ -3,8 +3,6 @@
 The hot path checks a table first (``served_bitmap``) and calls ``route`` for the remaining cases.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
@@ -17,6 +15,8 @@ from ..topology.nodes import SLOTS, Location, Node, bitmap_of, slots_of
 from ..topology.view import ClusterView
 
 CLUSTER_DOWN = "CLUSTERDOWN The cluster is down"
+#: Under quorum, a primary that refuses clients says why, and where an operator finds the way on.
+CLUSTER_DOWN_BECAUSE = CLUSTER_DOWN + ": {}. If that lasts, run shardkv-admin check for the next step"
 IN_DOUBT = "TRYAGAIN A slot is changing its owner, and the new owner does not answer"
 _TRYAGAIN = "TRYAGAIN Multiple keys request during rehashing of slot"
 _BITS_TO_FLAGS = bytes.maketrans(b"01", b"\x00\x01")

@@ -5,15 +5,18 @@ such a node gave its replicas a full sync, it would overwrite their newer data. 
 replicas until it knows which node has the most data. If that is another node, it asks that node to take over
 (``StepAside``), which works like CLUSTER FAILOVER FORCE.
 
-If the shard has an in-sync set (``quorum/durability.py``), the decision never rests on a timeout. A member of the set
-that has not restarted has all acknowledged writes, so it wins. If all members have restarted, the primary waits until
-each of them has reported the ``Position`` of its data, however long that takes. Replicas outside the set are included
-only if they answer within a node timeout, and so are all replicas of a shard without a set.
+If the shard has an in-sync set (``quorum/durability.py``), no acknowledged write rests on a timeout. A member of the
+set that has not restarted has all of them, so it wins. If all members have restarted, the primary waits until each of
+them has reported the ``Position`` of its data, however long that takes. Only a primary whose own AOF is whole goes on
+without those that stay away for a node timeout. Replicas outside the set are included only if they answer within a
+node timeout, and so are all replicas of a shard without a set.
+
+Once a replica has reported more data, no timeout lets the primary serve, even if that replica fails or cannot be
+elected. It would answer from data that it knows to be old, and its new writes would compete with the replica's. The
+wait ends when a replica takes over, or when the operator makes the primary forget that replica.
 
 Keys without a position rank last, unless the operator has restored them with ``preload-file``.
 """
-
-from __future__ import annotations
 
 from math import inf
 from typing import TYPE_CHECKING
@@ -21,10 +24,10 @@ from typing import TYPE_CHECKING
 from ..bus.messages import StepAside
 from ..peers import Peer
 from ..phases import JUST_STARTED, Reason, ReasonCode
-from ..quorum.durability import evidence, guarding_set, is_member
+from ..quorum.durability import evidence, guarding_set, is_member, restores_member
 from ..quorum.leading import ask_acceptors
 from ..retries import next_attempt
-from ..timing import INSIST, QUICK_ANSWER, SILENCE, TAKEOVER_PATIENCE
+from ..timing import INSIST, LOG_INTERVAL, QUICK_ANSWER, SILENCE
 from ..topology.nodes import FAIL, FAILING, NOFAILOVER, NodeId
 from .copies import are_of_another_shard
 from .position import Position
@@ -46,7 +49,7 @@ def compare(core: Core) -> None:
             _compare_without_primary(core)
         return
     if not core.comparison.pending and (has_forgotten_replicas or _is_unproven(core)):
-        core.comparison = Comparison(core.now, pending=True, electable_since=core.now)
+        core.comparison = Comparison(core.now, pending=True)
         core.as_copy.won = None
     if core.comparison.pending:
         _compare_as_primary(core)
@@ -75,9 +78,7 @@ def _compare_as_primary(core: Core) -> None:
     _ask_for_copies(core)
     awaited, best = _survey(core)
     comparison.best = None if best is None else best.id
-    if awaited or core.data.loading or not _may_elect(core):
-        comparison.electable_since = core.now
-    if best is not None and not _has_waited_in_vain(core):
+    if best is not None:
         text = f"the copy on {best.id} has more data, and is asked to take over"
         comparison.reason = Reason(text, ReasonCode.BETTER_COPY, (best.id,))
         _step_aside(core, best)
@@ -88,9 +89,17 @@ def _compare_as_primary(core: Core) -> None:
     elif core.data.loading or core.now < core.started + core.settings.writable_delay:
         comparison.reason = JUST_STARTED
     else:
-        if best is not None:
-            core.log("warning", f"Replica {best.id} has more data than I have but did not take over. Serving clients.")
         _end(core)
+    if best is not None or awaited:
+        _complain(core)
+
+
+def _complain(core: Core) -> None:
+    """A wait that outlasts the node timeout may need an operator."""
+    comparison = core.comparison
+    if core.now >= max(comparison.asked_since + core.settings.node_timeout, comparison.complained_at + LOG_INTERVAL):
+        comparison.complained_at = core.now
+        core.log("warning", f"Not serving yet: {comparison.reason}. shardkv-admin check says how to go on.")
 
 
 def _end(core: Core) -> None:
@@ -98,15 +107,6 @@ def _end(core: Core) -> None:
     core.comparison = Comparison(core.now)
     core.as_copy.won = None if noted is None else noted.since
     core.health.assess_at(core.now)
-
-
-def _has_waited_in_vain(core: Core) -> bool:
-    patience = TAKEOVER_PATIENCE * core.settings.node_timeout
-    return guarding_set(core) is None and core.now >= core.comparison.electable_since + patience
-
-
-def _may_elect(core: Core) -> bool:
-    return len(core.view.reachable_voters()) >= core.view.quorum
 
 
 def _compare_without_primary(core: Core) -> None:
@@ -144,11 +144,21 @@ def _survey(core: Core) -> tuple[list[NodeId], Peer | None]:
     if core.data.loading:  # that may take long, and a replica that has kept running needs no comparison
         started = core.now >= core.started + core.settings.writable_delay
         return [], _best([peer for peer in able if started and _is_live(core, peer) and _has_more(core, peer)])
-    awaited = [node for node, copy_id in members.items() if not _has_reloaded(core, core.peers[node], copy_id)]
+    needed = {node: copy_id for node, copy_id in members.items() if not _can_do_without(core, core.peers[node])}
+    awaited = [node for node, copy_id in needed.items() if not _has_reloaded(core, core.peers[node], copy_id)]
     awaited += [peer.id for peer in _expected(core, able) if peer.id not in members and _is_awaited(core, peer)]
     rivals = [core.peers[node.id] for node in view.shard_mates if node.id in members]
     rivals += [peer for peer in able if view.nodes[peer.id].primary == view.myself]
-    return awaited, None if awaited else _best([peer for peer in rivals if _has_more(core, peer)])
+    if awaited:
+        return awaited, None
+    best = _best([peer for peer in rivals if _has_more(core, peer)])
+    return _failed_with_more(core) if best is None else [], best
+
+
+def _failed_with_more(core: Core) -> list[NodeId]:
+    """Return the replicas that have reported more data than this primary has, and have stopped answering since."""
+    failed = (node for node in core.view.replicas_of(core.view.myself) if node.flags & FAILING)
+    return [node.id for node in failed if not node.flags & NOFAILOVER and _has_more(core, core.peers[node.id])]
 
 
 def _other_members(core: Core) -> dict[NodeId, str]:
@@ -157,6 +167,13 @@ def _other_members(core: Core) -> dict[NodeId, str]:
     noted = guarding_set(core)
     copies = () if noted is None or is_member(core) else noted.copies
     return {copy.node: copy.copy_id for copy in copies if copy.node in core.peers}
+
+
+def _can_do_without(core: Core, member: Peer) -> bool:
+    """Whether this primary has every acknowledged write, and a member has had its time to start."""
+    is_away = not member.arrivals.last or bool(core.view.nodes[member.id].flags & FAILING)
+    has_waited = core.now >= core.started + core.settings.node_timeout
+    return core.view.me.is_primary and is_away and has_waited and restores_member(core)
 
 
 def _has_reloaded(core: Core, peer: Peer, copy_id: str) -> bool:
@@ -208,16 +225,22 @@ def _best(peers: list[Peer]) -> Peer | None:
 
 def _has_more(core: Core, peer: Peer) -> bool:
     mine, noted = core.position, guarding_set(core)
-    if not peer.announced.is_in_shard:
+    if (theirs := peer.announced.position) is None or not peer.announced.is_in_shard:
         return False
-    unknown = not (mine.offset and peer.announced.position is not None and peer.announced.position.offset)
+    unknown = not (mine.offset and theirs.offset)
     if unknown and noted is not None and noted.names(peer.id) and not noted.names(core.view.myself):
         return bool(peer.announced.keys)  # there is nothing to compare, and only that copy was in sync
     if not core.data.loading and _has_keys(core) and not mine.offset and _outranks(core, peer):
         return False
-    if peer.announced.position is None:  # a version before 0.5.0, whose offset also counts pings
-        return bool(peer.announced.keys) and peer.announced.offset > max(core.data.offset, mine.offset)
-    return bool(peer.announced.keys or core.data.keys) and peer.announced.position.is_ahead_of(mine)
+    if peer.announced.keys or core.data.keys:
+        return theirs.is_ahead_of(mine)
+    return _is_ignored_by(core, peer) and not (core.data.loading or mine.is_ahead_of(theirs))
+
+
+def _is_ignored_by(core: Core, peer: Peer) -> bool:
+    """Whether a replica remembers a config epoch of this node that its disk lacks (``membership/rollbacks.py``). It
+    then takes no snapshot from this node, and its takeover would discard every write, even in an empty shard."""
+    return peer.announced.my_config_epoch > core.view.me.config_epoch
 
 
 def _outranks(core: Core, peer: Peer) -> bool:
@@ -230,11 +253,13 @@ def _step_aside(core: Core, peer: Peer) -> None:
     comparison = core.comparison
     if core.now >= comparison.insist_at and peer.links.outbound is not None and peer.links.is_up:
         comparison.insist_at = core.now + INSIST
-        core.log(
-            "warning",
-            f"Replica {peer.id} has more data than I could restore (offset {_position(peer).offset}, "
-            f"{peer.announced.keys} keys; mine {core.position.offset}, {core.data.keys}). Failing over to it.",
-        )
+        if comparison.logged_best != peer.id:
+            comparison.logged_best = peer.id
+            core.log(
+                "warning",
+                f"Replica {peer.id} has more data than I could restore (offset {_position(peer).offset}, "
+                f"{peer.announced.keys} keys; mine {core.position.offset}, {core.data.keys}). Failing over to it.",
+            )
         if (proof := evidence(core)) is not None:  # it may not know that it is in the set
             core.send(peer.links.outbound, proof)
         core.send(peer.links.outbound, StepAside(core.header))

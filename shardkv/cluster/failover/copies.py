@@ -10,8 +10,6 @@ A copy's ID ends before its data do. The node asks and tells the machine without
 election comes first and the node keeps its data, or the new ID comes first and ends the candidacy.
 """
 
-from __future__ import annotations
-
 from functools import reduce
 from operator import or_
 from typing import TYPE_CHECKING
@@ -86,8 +84,7 @@ def tend_readable_slots(core: Core) -> None:
 
 def _slots_without_data(core: Core) -> int:
     """The bus can be ahead of the replication stream, so the slot state says which slots the data cover. There is none
-    before the first sync, and none from a primary before 0.5.0. The keys of an offered slot are deleted before the
-    state that gives it up."""
+    before the first sync. The keys of an offered slot are deleted before the state that gives it up."""
     state = core.succession.state or core.data.slot_state
     if why_no_copy(core) or _has_nothing_yet(core):
         return ALL_SLOTS
@@ -141,8 +138,6 @@ def why_keep_copy(core: Core, source: SlotState | None) -> str:
     if primary.is_rolled_back:
         return "the primary has started from an older copy of its disk"
     if not core.data.keys or core.data.is_resync_ordered:
-        return ""
-    if primary.announced.release.names_no_leader:
         return ""
     if source is not None and not source.is_of(view.me.shard_id):
         return "the primary's data are those of another shard"

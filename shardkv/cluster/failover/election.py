@@ -25,11 +25,12 @@ winner's config epoch, and makes it the shard's leader (``leaders.py``). These r
   retry forever.
 - A voter has one vote for each shard (``voters/ballots.py``), so the replicas of several failed primaries are elected
   side by side. They choose different epochs.
+
+A voter consults three records. ``Votes`` has its last vote in each shard, and so keeps it from voting twice in an
+epoch. ``Peer.vote`` has the replica that it has chosen to replace that peer, for as long as the vote counts.
+``Promises`` has the leases that it has granted.
 """
 
-from __future__ import annotations
-
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from ..bus.messages import FORCEACK, AuthAck, AuthRequest, Fail, Header
@@ -93,7 +94,7 @@ def stand_again(core: Core) -> None:
     election.due = float("inf")
     challenge = max(core.as_id.votes.challenged_in, open_vote(core, view.me.shard_id))
     is_yielding = core.comparison.pending or core.manual.pausing_for is not None or view.is_replaced(view.me)
-    if challenge <= view.elected_in(view.me.shard_id) or is_yielding or core.has_older_electors(view.me.shard_id):
+    if challenge <= view.elected_in(view.me.shard_id) or is_yielding:
         election.candidacy = None
         return
     candidacy = election.candidacy = election.candidacy or Candidacy(view.myself, core.now, 0)
@@ -115,8 +116,6 @@ def receive_open_vote(core: Core, epoch: int) -> None:
 def _needs_failover(core: Core, me: Node, primary: Node) -> bool:
     """Whether the primary needs replacing and this replica is eligible."""
     if not (core.manual.ordered or (primary.flags & FAIL and not me.flags & NOFAILOVER)):
-        return False
-    if not primary.slots and core.has_older_electors(me.shard_id):
         return False
     if reason := why_no_copy(core):
         _complain(core, f"this node has no copy of its shard, because {reason}.")
@@ -166,17 +165,12 @@ def _enter_again(core: Core, primary: Node, lost: Candidacy) -> Candidacy:
     return candidacy
 
 
-def _votes_by_shard(core: Core) -> bool:
-    voters = (core.peers[node] for node in core.view.reachable_voters() if node in core.peers)
-    return all(voter.announced.release.votes_by_shard for voter in voters)
-
-
 def choose_epoch(core: Core, primary: Node) -> int:
     """Return the next epoch of this shard. The shards take turns in the order of their slots."""
     view, state = core.view, slot_state_of_shard(core)
     first = 1 + (view.current_epoch if state is None else state.last_epoch(view.current_epoch))
     turn = sum(0 < node.slots < primary.slots for node in view.nodes.values())
-    return first + (turn - first) % view.size if view.size and _votes_by_shard(core) else first
+    return first + (turn - first) % view.size if view.size else first
 
 
 def rank_of(core: Core, primary: NodeId) -> int:
@@ -251,8 +245,7 @@ def _is_lost(core: Core, candidacy: Candidacy) -> bool:
             refused += 1
         else:
             possible += not node.flags & FAILING
-    is_overtaken = view.current_epoch > candidacy.epoch and not _votes_by_shard(core)
-    return is_overtaken or (refused > 0 and possible < view.quorum)
+    return refused > 0 and possible < view.quorum
 
 
 def receive_vote(core: Core, voter: Peer, vote: AuthAck) -> None:
@@ -260,13 +253,11 @@ def receive_vote(core: Core, voter: Peer, vote: AuthAck) -> None:
     candidacy = core.election.candidacy
     if candidacy is None or not core.view.votes(core.view.nodes[voter.id]):
         return
-    sent = vote.sent or candidacy.asked_at
-    if core.now > sent + vote.seconds / 2:
+    if core.now > vote.sent + vote.seconds / 2:
         candidacy.vote_seconds = max(candidacy.vote_seconds, min(2 * vote.seconds, LONGEST_VOTE_LIFE))
-    is_current = candidacy.epoch and (vote.epoch or vote.header.current_epoch) == candidacy.epoch
-    if is_current and candidacy.asked_at <= sent <= core.now:
-        candidacy.votes[voter.id] = max(sent + vote.seconds, candidacy.votes.get(voter.id, 0.0))
-        voter.pings.record_answer(sent)
+    if candidacy.epoch and vote.epoch == candidacy.epoch and candidacy.asked_at <= vote.sent <= core.now:
+        candidacy.votes[voter.id] = max(vote.sent + vote.seconds, candidacy.votes.get(voter.id, 0.0))
+        voter.pings.record_answer(vote.sent)
         _count(core, candidacy)
 
 
@@ -302,7 +293,6 @@ def become_primary(core: Core, epoch: int) -> None:
 
 def receive_vote_request(core: Core, candidate: Peer, request: AuthRequest, link: int) -> None:
     """Grant a replica's vote request, or log why it is denied."""
-    request = replace(request, epoch=request.epoch or request.header.current_epoch)
     named = f"{candidate.id} ({core.view.nodes[candidate.id].human_nodename})"
     if refusal := _refusal(core, request):
         core.log("warning", f"Failover auth denied to {named} for epoch {request.epoch}: {refusal}")
@@ -347,37 +337,65 @@ def _is_rival(core: Core, node: NodeId) -> bool:
 
 def _refusal(core: Core, request: AuthRequest) -> str:
     """Why a candidate does not get the vote; empty if it does."""
-    view, header = core.view, request.header
-    candidate, forced = header.sender, header.mflags & FORCEACK
-    node = view.nodes[candidate]
-    primary = view.nodes.get(node.primary or "")
-    if reason := ballot_refusal(core, candidate, request.epoch, header.voters, header.shard_id):
+    header = request.header
+    if reason := ballot_refusal(core, header.sender, request.epoch, header.voters, header.shard_id):
         return reason
-    last_epoch = max(header.config_epoch, view.elected_in(header.shard_id))
-    if not 0 < request.seconds <= LONGEST_VOTE_LIFE or request.epoch <= last_epoch:
+    if _is_invalid(core, request):
         return "its request is invalid or out of date"
     if header.flags & MASTER:
-        is_contested = has_successor(core, header) or _voted_for_another(core, candidate, candidate)
-        return "another node may be replacing it" if is_contested else ""
-    if primary is None:
+        return "another node may be replacing it" if _is_contested(core, header) else ""
+    node = core.view.nodes[header.sender]
+    if (primary := core.view.nodes.get(node.primary or "")) is None:
         return "it is a primary, or its primary is not known"
-    if header.shard_id in view.leaders and view.leaders[header.shard_id].node != primary.id:
-        return "its primary does not lead its shard"
-    if not primary.flags & FAIL and not forced:
+    against_failover = _against_manual_failover if header.mflags & FORCEACK else _against_automatic_failover
+    return (
+        _follows_no_leader(core, primary, header)
+        or against_failover(core, primary, header)
+        or _has_a_rival(core, primary, header)
+        or _claims_stale_slots(core, header)
+        or reason_to_refuse(core, node)
+    )
+
+
+def _is_invalid(core: Core, request: AuthRequest) -> bool:
+    last_epoch = max(request.header.config_epoch, core.view.elected_in(request.header.shard_id))
+    return not 0 < request.seconds <= LONGEST_VOTE_LIFE or request.epoch <= last_epoch
+
+
+def _is_contested(core: Core, header: Header) -> bool:
+    """Whether a primary that asks to be elected again has a successor, or may be about to get one."""
+    return has_successor(core, header) or _voted_for_another(core, header.sender, header.sender)
+
+
+def _follows_no_leader(core: Core, primary: Node, header: Header) -> str:
+    leader = core.view.leaders.get(header.shard_id)
+    return "its primary does not lead its shard" if leader is not None and leader.node != primary.id else ""
+
+
+def _against_automatic_failover(core: Core, primary: Node, header: Header) -> str:
+    """The primary must have failed and have no lease from this node, and the candidate must have the data."""
+    if not primary.flags & FAIL:
         return "its primary is up"
-    if not forced and (reason := _backs_another(core, primary, candidate) or _has_more_data(core, primary.id, header)):
+    if reason := _backs_another(core, primary, header.sender) or _has_more_data(core, primary.id, header):
         return reason
-    if not forced and header.offset < core.peers[primary.id].announced.fence:
+    if header.offset < core.peers[primary.id].announced.fence:
         return "it has missed a handover of slots. CLUSTER FAILOVER FORCE takes over regardless"
-    if forced and (reason := _backs_a_predecessor(core, primary, candidate)):
-        return reason
-    if not forced and _seconds_on_my_vote(core, primary):
-        return "I recently voted for its primary"
-    if _voted_for_another(core, primary.id, candidate):
-        return "I recently voted for another replica of its primary"
-    if (owner := outranking_owner(core, header)) is not None:
-        return f"it claims slots that {owner.id} has under a greater epoch"
-    return reason_to_refuse(core, node)
+    return "I recently voted for its primary" if _seconds_on_my_vote(core, primary) else ""
+
+
+def _against_manual_failover(core: Core, primary: Node, header: Header) -> str:
+    """The operator has chosen the candidate, so only the lease of an earlier primary stands in its way."""
+    return _backs_a_predecessor(core, primary, header.sender)
+
+
+def _has_a_rival(core: Core, primary: Node, header: Header) -> str:
+    is_bound = _voted_for_another(core, primary.id, header.sender)
+    return "I recently voted for another replica of its primary" if is_bound else ""
+
+
+def _claims_stale_slots(core: Core, header: Header) -> str:
+    owner = outranking_owner(core, header)
+    return "" if owner is None else f"it claims slots that {owner.id} has under a greater epoch"
 
 
 def _backs_another(core: Core, primary: Node, candidate: NodeId) -> str:

@@ -5,8 +5,6 @@ reports its final offset in a ping (``PAUSED``). On reaching that offset the rep
 although its primary is up (``FORCEACK``). FORCE skips the primary; TAKEOVER also skips the election.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -18,7 +16,7 @@ from ..effects import PauseWrites
 from ..migration.slot_claims import announce, bump_without_consensus
 from ..orders import Failover
 from ..peers import Peer
-from ..quorum.durability import evidence, guarding_set, is_member
+from ..quorum.durability import evidence, guarding_set, is_member, may_be_forced, restores_member
 from ..quorum.leading import take_over
 from ..quorum.selection import usable
 from ..timing import ELECTION_ROUND, INSIST, PAUSE_LIFE, SILENCE, STILL_PAUSED
@@ -48,6 +46,12 @@ def fail_over(core: Core, order: Failover) -> Reply:
             f"ERR This replica would erase all keys of its shard, because {reason}. If no other copy is left, use "
             "shardkv-admin recover, or send CLUSTER GIVEUP for its primary first"
         )
+    if order.force and not order.takeover and not may_be_forced(core):
+        raise ReplyError(
+            "ERR This replica is not in the in-sync set, so it may lack acknowledged writes. Start its primary, or "
+            "promote a replica of the set. If this one has only restarted, try again once the voters find its primary "
+            "failed. CLUSTER FAILOVER TAKEOVER promotes it in any case, and loses those writes"
+        )
     reset_manual_failover(core)
     core.manual.until = core.now + core.settings.manual_failover_timeout
     if order.takeover:
@@ -60,6 +64,8 @@ def fail_over(core: Core, order: Failover) -> Reply:
         take_over(core)
     elif order.force:
         core.log("notice", "Forced failover user request accepted.")
+        if restores_member(core):
+            core.election.call(core.manual.until)
         _start_election(core)
     else:
         assert link is not None
@@ -72,7 +78,7 @@ def _request_pause(core: Core, primary: NodeId) -> None:
     """Ask the primary to pause writes. Repeated until it reports its offset, since messages may be lost."""
     core.manual.insist_at = core.now + INSIST
     link = core.peers[primary].links.outbound
-    if link is not None:
+    if link is not None and core.manual.until is not None:
         core.send(link, MfStart(core.header, core.now, core.manual.until))
 
 
@@ -133,9 +139,7 @@ def receive_mfstart(core: Core, replica: Peer, request: MfStart) -> None:
         manual.pausing_for, manual.pausing_since = replica.id, core.now
         manual.successor_process = replica.processes.original
         core.log("warning", f"Manual failover requested by replica {replica.id}.")
-    elif request.until is None and not manual.paused:
-        return  # An older replica repeats its request until it has the final offset, so this is no new failover.
-    seconds = timeout if request.until is None else min(request.until - request.sent, timeout)
+    seconds = min(request.until - request.sent, timeout)
     manual.requested_until = request.until
     manual.until = max(manual.until or 0.0, core.now + seconds + ELECTION_ROUND)
     # The first Progress without a transfer under way has the final offset, and sets PAUSED.
@@ -189,7 +193,7 @@ def receive_paused(core: Core, header: Header) -> None:
             core.log("warning", "Manual failover aborted: the primary has resumed its writes.")
             reset_manual_failover(core)
         return
-    if header.requested_until not in (None, core.manual.until):
+    if header.requested_until != core.manual.until:
         return  # That pause is for another failover, and the primary may have written since.
     core.manual.paused_until = min(core.manual.until, core.now + STILL_PAUSED)
     if core.manual.target is None:

@@ -1,7 +1,5 @@
 """Describes how many of a shard's writes a node has, in a form that survives a restart (``comparison.py``)."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 
@@ -9,8 +7,8 @@ class Position(NamedTuple):
     """The last write in a node's data.
 
     ``offset`` is the replication offset of that write, or 0 if it is unknown. ``epoch`` is the config epoch of the
-    primary that made it, and ``term`` is the epoch since which that primary led the shard. Versions before 0.9.0 have
-    a term only with quorum durability.
+    primary that made it, and ``term`` is the epoch since which that primary led the shard.
+    The files of some releases have no term, which is then 0.
 
     ``loading`` says that the node has not finished loading its data. ``live`` says that the node is a replica, and has
     been connected to its primary since it started.

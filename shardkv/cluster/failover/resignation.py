@@ -1,8 +1,8 @@
 """A primary hands its slots over when it is about to stop (SHUTDOWN FAILOVER), or when its disk refuses writes.
 
 It asks one replica to begin an ordinary manual failover, which loses no write, and keeps running meanwhile: it has to
-report its final offset, and perhaps to vote. The request is a flag in a ping, which versions before 0.5.0 ignore. A
-replica that cannot take over ignores it too, so each gets a short turn.
+report its final offset, and perhaps to vote. The request is a flag in a ping. A replica that cannot take over
+ignores it, so each gets a short turn.
 
 A replica that is about to stop sends the same flag to its primary, if it is in the in-sync set and its shard has a
 standby (``quorum/selection.py``). It keeps acknowledging until the standby has taken its place.
@@ -12,8 +12,6 @@ port is blocked. A member of the in-sync set has every acknowledged write, so it
 cannot reach a member, the other replicas pass its request on. It keeps its lease until a member is elected, because it
 can still serve reads if none is left.
 """
-
-from __future__ import annotations
 
 from dataclasses import replace
 from typing import TYPE_CHECKING
@@ -116,7 +114,7 @@ def ask_member_to_take_over(core: Core, member: Peer, heard: list[Peer]) -> None
     """Ask a member of the in-sync set, which agrees unless it has restarted. If it is not among the replicas that this
     primary has ``heard`` from, those pass the request on."""
     request = StepAside(core.header, unfollowed=True, between=(core.view.myself, member.id))
-    for peer in [member] if member in heard else [peer for peer in heard if peer.announced.release.relays_step_aside]:
+    for peer in [member] if member in heard else heard:
         core.send_to(peer.id, request)
 
 

@@ -1,7 +1,5 @@
 """The records in which the cluster machine keeps its state about failovers."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from math import inf
 
@@ -45,7 +43,7 @@ class Election:
     complained_at: float = -inf
     called_until: float = 0.0
     """Until this time the replica may stand for election although it has restarted. That is allowed when all members of
-    the in-sync set have restarted, and this one has the most data."""
+    the in-sync set have restarted, and this one has the most data, or when it is forced and its AOF is whole."""
 
     def withdraw(self) -> None:
         """Give up the candidacy, if there is one. A vote that arrives later does not count."""
@@ -171,7 +169,10 @@ class Comparison:
     """What this node waits for."""
     best: NodeId | None = None
     """The node that should take over, once that is known."""
-    electable_since: float = 0.0
+    logged_best: NodeId | None = None
+    """The last such node that the log has named."""
+    complained_at: float = -inf
+    """When the log last said that the wait goes on."""
     version: tuple[int, str, int] | None = None
     """The version of the in-sync set whose members this node asks."""
     copy_ids: dict[NodeId, str] = field(default_factory=dict)

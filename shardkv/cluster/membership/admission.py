@@ -1,36 +1,24 @@
 """Decides which nodes may join a cluster.
 
-A cluster that has a voter list does not admit a node of a release without voter lists, because that node would count
-majorities differently.
-
 If a cluster has a password but no ``cluster-auth-secret``, the handshake shows whether a peer shares a password with
-this node (``Credential``). This node ignores an unknown peer that does not, so that peer learns no node ID. A node of
-a version before 0.4.0 cannot prove a password. It can join only if an authenticated client sends CLUSTER MEET with its
-address to a member.
+this node (``Credential``). This node ignores an unknown peer that does not, so that peer learns no node ID.
 
-A node that is already a member needs no proof. Passwords differ for a while when they are changed node by node, and
-versions before 0.4.0 cannot give a proof at all. A member is recognized by its ID, which only the cluster and its
-clients can read. As long as a member gives a proof at its own address, no link without a proof may use its ID.
+A node that is already a member needs no proof. Passwords differ for a while when they are changed node by node. A
+member is recognized by its ID, which only the cluster and its clients can read. As long as a member gives a proof at
+its own address, no link without a proof may use its ID.
 """
-
-from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
 from ..events import Credential, LinkUp, Received, is_outbound
 from ..peers import Peer
-from ..releases import release_of
 from ..timing import LOG_INTERVAL, SLOW_ANSWER
 from ..topology.nodes import HANDSHAKE
 
 if TYPE_CHECKING:
     from ..core import Core
 
-_REASONS = {
-    Credential.MISSING: "it shares no password with this node (requirepass, masterauth)",
-    Credential.UNSUPPORTED: "its release cannot prove a password; to admit it, send this node CLUSTER MEET with its "
-    "address",
-}
+_NO_PASSWORD = "it shares no password with this node (requirepass, masterauth)"
 
 
 def admit_link(core: Core, peer: Peer, event: LinkUp) -> bool:
@@ -38,7 +26,7 @@ def admit_link(core: Core, peer: Peer, event: LinkUp) -> bool:
     node = core.view.nodes[peer.id]
     peer.proven_until = float("inf") if event.credential is Credential.PROVEN else 0.0
     if node.flags & HANDSHAKE and event.credential is Credential.MISSING:
-        core.log("warning", f"The node at {node.ip}:{node.port} cannot join: {_REASONS[event.credential]}")
+        core.log("warning", f"The node at {node.ip}:{node.port} cannot join: {_NO_PASSWORD}")
         core.remove_nodes([peer.id])
         return False
     return True
@@ -51,15 +39,11 @@ def forget_proof(peer: Peer) -> None:
 
 def admit_message(core: Core, event: Received) -> bool:
     """Whether a message may be processed. If not, its link is closed."""
-    if core.view.voter_list.ids and not release_of(event.message.header).knows_voters:
-        _complain(core, event, "this cluster has voters, which its release does not know; upgrade it")
-        core.cut(event.link)
-        return False
-    if is_outbound(event.link) or event.credential not in _REASONS:
+    if is_outbound(event.link) or event.credential is not Credential.MISSING:
         return True
     peer = core.peers.get(event.message.header.sender)
     if peer is None:
-        _complain(core, event, _REASONS[event.credential])
+        _complain(core, event)
     elif core.now >= peer.proven_until:
         return True
     elif peer.proven_until == float("inf"):  # an impostor, or its password has changed: a new link will tell
@@ -70,7 +54,7 @@ def admit_message(core: Core, event: Received) -> bool:
     return False
 
 
-def _complain(core: Core, event: Received, reason: str) -> None:
+def _complain(core: Core, event: Received) -> None:
     if core.now >= core.bus.refused_at + LOG_INTERVAL:
         core.bus.refused_at = core.now
-        core.log("warning", f"A node at {event.peer_ip} cannot join: {reason}")
+        core.log("warning", f"A node at {event.peer_ip} cannot join: {_NO_PASSWORD}")

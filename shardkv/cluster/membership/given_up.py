@@ -7,8 +7,6 @@ since. So every node stores their IDs for good, and believes nothing that they s
 Each header has a checksum of the IDs. A node that sees another checksum sends its IDs, so new members learn them too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
@@ -71,7 +69,7 @@ def keep_out(core: Core, event: Received) -> bool:
 
 def compare_given_up(core: Core, header: Header, link: int) -> None:
     """Tell a member of the given-up nodes, unless it knows the same ones or its version knows none."""
-    if core.view.given_up and header.given_up not in (None, core.header.given_up):
+    if core.view.given_up and header.given_up != core.header.given_up:
         _send_ids(core, link)
 
 

@@ -9,8 +9,6 @@ forgotten them could elect a stale copy (``tests/model/quorum.pml``). So the ID 
   until a change of voters gives it one together with the records.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -56,7 +54,7 @@ def resume_voting(core: Core, header: Header) -> None:
     """Take the voter list from before a reset back, once another node counts on this one's vote. That node's own list
     may be older."""
     view, earlier = core.view, core.view.voters_before_reset
-    if header.voters is None or view.myself not in header.voters.ids:
+    if view.myself not in header.voters.ids:
         return
     core.set_view(view.but(voters_before_reset=NO_LIST))
     is_same_cluster = header.shard_id in view.leaders
@@ -75,7 +73,7 @@ def check_own_records(core: Core, header: Header) -> None:
     """Handle a ping that names this node as a voter, or shows a later election in the shard of its slots, although it
     knows no other node. Its disk is then from before it joined, unless it is joining just now."""
     view, me, voters = core.view, core.view.me, header.voters
-    if voters is None or voters.epoch <= view.current_epoch or knows_a_member(view):
+    if voters.epoch <= view.current_epoch or knows_a_member(view):
         return
     is_later = header.shard_id == me.shard_id and header.config_epoch > me.config_epoch
     if is_later and me.slots and not view.voter_list.ids:  # A node with voters was split off on purpose.

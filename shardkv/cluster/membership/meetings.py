@@ -4,14 +4,12 @@ A ban spreads by gossip, so a node that was let in during its ban would soon be 
 
 - A node that bans an ID ignores its MEET, and does not finish a handshake with it. That handshake lasts for as long as
   it gets answers, unless the banned node sends a MEET of its own.
-- The banned node learns of its ban from the answer. It repeats its MEET when no node reports a ban any more. Versions
-  before 0.12.0 let it in for a moment, which does not count. nodes.conf records the wait, so it outlasts a restart.
+- The banned node learns of its ban from the answer. It repeats its MEET when no node reports a ban any more.
+  nodes.conf records the wait, so it outlasts a restart.
 
 A MEET must not undo a later command. So once it is answered, the node only pings, and repeats the MEET if the answer
 shows that it is still unknown. It stops when it is known, when a new ban begins, or when the other node was reset.
 """
-
-from __future__ import annotations
 
 from typing import TYPE_CHECKING
 

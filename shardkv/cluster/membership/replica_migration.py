@@ -7,14 +7,13 @@ Each replica evaluates Redis's rule once a second, and migrates if all of these 
   us.
 - Our id is the smallest among the replicas of primaries with that many.
 
-With quorum durability, in-sync copies and standbys never migrate.
+With quorum durability, the last condition counts only the replicas that their in-sync set can spare. So a shard keeps
+a replica that has every acknowledged write and can take over.
 """
-
-from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ..quorum.durability import is_standby
+from ..quorum.selection import can_spare
 from ..timing import HOUSEKEEPING, ORPHANED
 from ..topology.nodes import FAIL, FAILING, HANDSHAKE, MIGRATE_TO, Node, NodeId
 
@@ -31,9 +30,6 @@ def adopt(core: Core) -> None:
     me = view.me
     if me.primary is None or not core.settings.allow_replica_migration or core.manual.until is not None:
         return
-    noted = view.in_sync.get(me.shard_id)
-    if is_standby(core) or (noted is not None and noted.names(me.id)):
-        return  # it may be, or have to become, the last copy that has every acknowledged write
     working = _working_replicas(core)
     orphan = _longest_orphaned(core, working)
     if orphan is None or view.state != "ok":
@@ -42,7 +38,9 @@ def adopt(core: Core) -> None:
     ours = working.get(me.primary, [])
     if most < 2 or len(ours) < most or len(ours) <= core.settings.migration_barrier:
         return
-    if me.id != min(node for replicas in working.values() if len(replicas) == most for node in replicas):
+    richest = [(view.nodes[primary], replicas) for primary, replicas in working.items() if len(replicas) == most]
+    spare = (node for primary, replicas in richest for node in replicas if can_spare(core, primary, replicas, node))
+    if me.id != min(spare, default=None):
         return
     core.log("notice", f"Migrating to orphaned master {orphan}")
     core.follow(orphan)

@@ -13,13 +13,10 @@ An older disk may also say that its node has just taken a slot, and so should ou
 Until it has dropped a slot that it is known to have given away, no voter gives it a lease.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Header
 from ..peers import Peer
-from ..releases import release_of
 from ..topology.nodes import FAILING, MASTER, Node, unpack_bitmap
 from ..topology.view import ClusterView
 from ..voters.records import NO_LIST
@@ -68,8 +65,6 @@ def _can_be_replaced(view: ClusterView, node: Node) -> bool:
 
 
 def _has_forgotten(view: ClusterView, leader: Node, header: Header) -> bool:
-    if release_of(header).names_no_leader:
-        return False
     slots, claimed = leader.slots & ~view.unclaimed, unpack_bitmap(header.slots)
     if header.shard_id != leader.shard_id:
         # A replica's older disk may give these slots to its primary, so its word counts only if that primary is silent.
@@ -86,4 +81,4 @@ def _has_forgotten(view: ClusterView, leader: Node, header: Header) -> bool:
 def _has_forgotten_voters(last: Header | None, header: Header) -> bool:
     """Whether the sender has never had a list of voters, although its last header had one. If its disk is from when it
     was alone, it is its own majority, and gives itself a term that would outrank its replicas' data."""
-    return header.voters == NO_LIST and last is not None and last.voters not in (None, NO_LIST)
+    return header.voters == NO_LIST and last is not None and last.voters != NO_LIST

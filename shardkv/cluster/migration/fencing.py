@@ -8,9 +8,11 @@ offset only in memory, so after its restart it must hear the primary again.
 
 Without a voter list the voters are the primaries with slots. Other handovers change that set, even unseen by this node,
 so a majority of it is not enough. While a replica lacks the offset, every primary that has not failed must know it.
-"""
 
-from __future__ import annotations
+A slot state passes four stages: it is the *present* one (``Succession.state``), it is *replicated* to the connected
+replicas, the fence is *raised* for it, and it is *secured* once enough nodes know that fence. States are compared by
+identity, because an equal one may have been written before, at a lower offset.
+"""
 
 from typing import TYPE_CHECKING
 
@@ -40,7 +42,7 @@ def _needs_fence(core: Core) -> bool:
 def raise_fence(core: Core, offset: int) -> None:
     """Have the voters refuse the replicas that lack the present slot state, which ends at this offset or before."""
     fence = core.fence
-    if _needs_fence(core) and fence.state is not core.succession.state:
+    if _needs_fence(core) and not _is_raised_for_present_state(core):
         fence.state, fence.offset, fence.raised_at = core.succession.state, offset, core.now
         renew_lease_now(core)
         renew_lease(core)
@@ -48,22 +50,35 @@ def raise_fence(core: Core, offset: int) -> None:
 
 def tend_fence(core: Core) -> None:
     """Raise the fence if a handover waits for that, and note when enough nodes know it."""
-    fence, state = core.fence, core.succession.state
+    fence = core.fence
     if not _needs_fence(core):
         core.fence = Fence()
         return
-    fence.offered = core.view.offered_slots | (
-        0 if fence.secured is state and not core.succession.unsettled else fence.offered
-    )
-    if state is not None and state is core.replicated_state and (fence.offered or state.taking):
+    fence.offered = core.view.offered_slots | (0 if _successors_are_current(core) else fence.offered)
+    if _handover_awaits_fence(core):
         raise_fence(core, core.data.replicated_offset)
-    if fence.secured is fence.state:
+    if fence.is_secured:
         return
     behind, unaware = _replicas_behind(core), _unaware_primaries(core)
     if is_renewed_since(core, fence.raised_at) and not (behind and unaware):
         fence.secured = fence.state
     elif unaware:
         _ask_again(core, unaware + behind)
+
+
+def _is_raised_for_present_state(core: Core) -> bool:
+    return core.fence.state is core.succession.state
+
+
+def _successors_are_current(core: Core) -> bool:
+    """Whether any successor has the present slot state, so that none can find a slot offered that no longer is."""
+    return core.fence.secured is core.succession.state and not core.succession.unsettled
+
+
+def _handover_awaits_fence(core: Core) -> bool:
+    """Whether slots are leaving or arriving, and the connected replicas have the present slot state."""
+    state = core.succession.state
+    return state is not None and state is core.replicated_state and bool(core.fence.offered or state.taking)
 
 
 def _ask_again(core: Core, peers: list[Peer]) -> None:

@@ -22,8 +22,6 @@ If the target's shard is lost, the operator forgets its nodes. That ends their o
 ``tests/model/handover.pml`` states these rules for a model checker.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import inf
 from typing import TYPE_CHECKING
@@ -31,14 +29,14 @@ from typing import TYPE_CHECKING
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 
-from ..bus.messages import UNSETTLED, Header, OfferOutcome, WithdrawOffer
+from ..bus.messages import OfferOutcome, WithdrawOffer
 from ..leases.confirmation import is_confirmed
 from ..liveness.gossip import ping_without_gossip
 from ..orders import DoubtSlots, GiveSlots, OfferSlots, WithdrawSlots
 from ..peers import Peer
 from ..phases import Phase
 from ..retries import next_attempt
-from ..topology.nodes import FAILING, PFAIL, NodeId, pack_bitmap, unpack_bitmap
+from ..topology.nodes import FAILING, PFAIL, NodeId, pack_bitmap
 from .fencing import state_of_successors
 from .losses import drop_slots, follow_if_emptied
 from .offers import Offer, Stage
@@ -176,14 +174,11 @@ def _withdraw(core: Core, offer: Offer) -> None:
 
 def _ask_for_outcome(core: Core, offer: Offer) -> None:
     taker, slots = core.doubts.by_offer[offer].asked, offer.slots & core.view.me.slots
-    if slots and _knows_number(core.peers[taker], offer):
-        request = WithdrawOffer(core.header, offer.number, pack_bitmap(slots))
-        core.send_to(taker, request)
-        if core.view.nodes[taker].flags & PFAIL:  # Perhaps only these two nodes cannot reach each other.
-            for voter in core.view.reachable_voters():
-                core.send_to(voter, replace(request, between=(core.view.myself, taker)))
-    else:
-        _ping(core, taker)
+    request = WithdrawOffer(core.header, offer.number, pack_bitmap(slots))
+    core.send_to(taker, request)
+    if core.view.nodes[taker].flags & PFAIL:  # Perhaps only these two nodes cannot reach each other.
+        for voter in core.view.reachable_voters():
+            core.send_to(voter, replace(request, between=(core.view.myself, taker)))
 
 
 def _ping(core: Core, node: NodeId) -> None:
@@ -215,22 +210,3 @@ def _give(core: Core, offer: Offer) -> None:
 def _resume(core: Core, offer: Offer, reason: str) -> None:
     core.log("warning", f"Keeping {offer.slots.bit_count()} slot(s) that were offered to {offer.target}, {reason}.")
     core.set_view(core.view.without_offer(offer))
-
-
-# Versions before 0.8.0 ------------------------------------------------------------------------------------------------
-
-
-def _knows_number(peer: Peer, offer: Offer) -> bool:
-    return bool(offer.number) and peer.announced.release.numbers_offers
-
-
-def read_outcome_from_pong(core: Core, peer: Peer, header: Header) -> None:
-    """End the doubts about a target that cannot be asked by number. It will not take slots whose keys it has deleted.
-    The claims of its header must have been applied already."""
-    sender, claimed = core.view.nodes[peer.id], unpack_bitmap(header.slots)
-    if header.mflags & UNSETTLED or not sender.is_primary or (sender.slots and not claimed):
-        return
-    for offer, doubt in core.doubts.by_offer.items():
-        is_answer = doubt.asked == peer.id and peer.pings.acked >= doubt.withdraw_at
-        if is_answer and not _knows_number(peer, offer) and not offer.slots & (claimed | unpack_bitmap(header.strays)):
-            _resume(core, offer, "which has not taken them")

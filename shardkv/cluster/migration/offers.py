@@ -1,7 +1,5 @@
 """The record of an offer of slots, and its stages on the source. ``handover.py`` has the rules."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import NamedTuple
 
@@ -11,8 +9,8 @@ from ..topology.nodes import NodeId
 class Offer(NamedTuple):
     """A source's offer of slots (a bitmap) to ``target``, which belonged to ``shard`` at that time.
 
-    The target has chosen ``number``. It is 0 if either side runs a version before 0.8.0, and ``shard`` is empty if
-    such a version has recorded the offer.
+    The target has chosen ``number``. An offer from a file that has no numbers (``nodesconf.py``) has the number 0
+    and no ``shard``. Nobody can take it any more, and ``WithdrawOffer`` ends it like any other.
     """
 
     number: int

@@ -15,8 +15,6 @@ ignores the old owner's claim and outbids its epoch.* So whichever node crashes,
 disk, and the owner reported to the operator stays the owner.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -26,7 +24,7 @@ from ..effects import CountKeys
 from ..leases.confirmation import is_confirmed
 from ..liveness.failure_detection import trust_elected
 from ..timing import ANNOUNCE_DELAY
-from ..topology.leaders import leader_by_config_epoch, learn_leader
+from ..topology.leaders import learn_leader
 from ..topology.nodes import Node, NodeId, pack_bitmap, unpack_bitmap
 from ..topology.view import ClusterView
 from .losses import settle_losses
@@ -187,9 +185,7 @@ def receive_update(core: Core, update: Update) -> None:
     if node is None or node.id == core.view.myself or not node.config_epoch <= epoch <= update.header.current_epoch:
         return
     shard, peer = update.shard if valid_id(update.shard) else node.shard_id, core.peers[node.id]
-    if not update.shard and (peer.announced.release.names_no_leader or not peer.arrivals.last):
-        learn_leader(core, shard, leader_by_config_epoch(core, shard, node.id, epoch))
-    elif update.leader is not None and valid_leader(update.leader, update.header.current_epoch):
+    if update.leader is not None and valid_leader(update.leader, update.header.current_epoch):
         learn_leader(core, shard, update.leader)
     heard = peer.arrivals.applied_header
     if node.is_replica and heard is not None and heard.current_epoch > epoch and heard.shard_id != shard:

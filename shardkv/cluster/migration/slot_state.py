@@ -1,7 +1,5 @@
 """What a primary writes into its replication stream about its slots (``succession.py``)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -14,7 +12,7 @@ from .offers import Offer
 
 #: The AUX field of a snapshot, and the option of REPLCONF.
 FIELD: Final = b"shardkv-slots"
-#: Versions before 0.8.0 write and read the offers in this field, as slots by target.
+#: The files of releases before 0.8.0 have the offers in this field, as slots by target.
 _OFFERED: Final = "offered"
 _BY_SLOT: Final = ("migrating", "importing")
 _BY_NODE: Final = ("left", "taking", "taken")
@@ -45,6 +43,10 @@ class SlotState:
         """Whether the data that end with this state belong to a shard. Every rule about copies asks here."""
         return self.shard == shard
 
+    def has_term_of(self, other: SlotState) -> bool:
+        """Whether one primary has written both states, with no failover between them."""
+        return (self.primary, self.term) == (other.primary, other.term)
+
     def last_epoch(self, current: int) -> int:
         """Return the greatest epoch that the primary may have, given the current one. Taking slots raises it."""
         return max(current, self.epoch) + bool(self.taking)
@@ -61,12 +63,11 @@ class SlotState:
             fields["strays"] = list(ranges_of(self.strays))
         for number, slots, target, shard in self.offers:
             fields.setdefault("offers", []).append((number, list(ranges_of(slots)), target, shard))
-            fields.setdefault(_OFFERED, {}).setdefault(target, []).extend(ranges_of(slots))
         packed: bytes = msgpack.packb(fields)
         return packed
 
     def replicated(self) -> list[bytes]:
-        """The request that sets it. Redis and shardkv before 0.5.0 silently ignore an ACK from their primary."""
+        """The request that sets it. Redis silently ignores an ACK from its primary."""
         return [b"REPLCONF", b"ACK", b"0", FIELD, self.packed()]
 
     @classmethod

@@ -1,7 +1,5 @@
 """The records in which the cluster machine keeps its state about slots that move."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
@@ -44,6 +42,11 @@ class Fence:
     """The last such state of whose offset most voters know."""
     offered: int = 0
     """The slots that a successor might still find offered in its slot state."""
+
+    @property
+    def is_secured(self) -> bool:
+        """Whether enough nodes know the offset that was raised last."""
+        return self.secured is self.state
 
 
 @dataclass(slots=True)

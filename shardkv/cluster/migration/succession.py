@@ -13,11 +13,8 @@ leaves its view as it is. When it is promoted, the slot state decides its slots 
 Until every electable replica has the latest state, the primary sets the flag UNSETTLED in its header. Other nodes must
 then not treat the slots that it does not claim as released, because its successor might claim them.
 
-Primaries of versions before 0.5.0 write no such state. Their replicas copy the migrating and importing slots from the
-header.
+A replica that has no state of its primary yet copies the migrating and importing slots from the header.
 """
-
-from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import reduce
@@ -99,10 +96,8 @@ def _renew(core: Core) -> None:
 
 
 def _needs_state(core: Core) -> bool:
-    """Whether this primary writes slot states. A restart ends its decision to take slots. If its data end with such a
-    decision, it must say so, or a replica that is elected later would take those slots."""
-    was_taking = core.data.slot_state is not None and core.data.slot_state.taking
-    is_receiving = core.view.importing or core.succession.taking or was_taking
+    """Whether this primary writes slot states."""
+    is_receiving = core.view.importing or core.succession.taking
     return bool(core.needs_lease or is_receiving or core.succession.state is not None)
 
 
@@ -209,8 +204,8 @@ def _succeed(core: Core, state: SlotState) -> None:
 
 
 def learn_moves(core: Core, sender: Node, header: Header) -> None:
-    """Continue migrations with the new primary of the other shard, or copy the open slots of a primary that writes no
-    state."""
+    """Continue migrations with the new primary of the other shard, or copy the open slots of a primary whose state
+    has not arrived."""
     view, state = core.view, core.succession.state
     if view.me.is_primary and (view.migrating or view.importing):
         heirs = {
@@ -220,9 +215,7 @@ def learn_moves(core: Core, sender: Node, header: Header) -> None:
         }
         migrating = {slot: heirs.get(there, there) for slot, there in view.migrating.items()}
         importing = {slot: heirs.get(there, there) for slot, there in view.importing.items()}
-    elif sender.id == view.me.primary and (state is None or header.position is None or not _applies(core, state)):
-        # A version before 0.5.0 sends no position, and will not replace the state.
-        core.succession.state = state if header.position is not None else None
+    elif sender.id == view.me.primary and (state is None or not _applies(core, state)):
         # A slot that it has given away stays migrating here until the new owner claims it.
         unclaimed = sender.slots & view.unclaimed
         migrating = {slot: there for slot, there in view.migrating.items() if unclaimed >> slot & 1}

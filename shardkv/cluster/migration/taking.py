@@ -7,8 +7,6 @@ Without ``durability quorum`` the target waits for the replicas that are connect
 the outcome. The others can then no longer be elected (``fencing.py``).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
@@ -42,16 +40,13 @@ def accept_slots(core: Core, order: AcceptSlots) -> Reply:
 
 def take_offer(core: Core, order: TakeSlots) -> Reply:
     """Decide to take the slots of an offer. Raises ``ReplyError``."""
-    if order.number and core.accepted.get(order.number) != order.slots:
+    if core.accepted.get(order.number) != order.slots:
         raise ReplyError("ERR the offer of these slots was withdrawn")
     _require_ability(core, order.slots, order.source)
     core.log("notice", f"Atomic migration: taking over {order.slots.bit_count()} slot(s) from {order.source}")
-    if order.number:
-        del core.accepted[order.number]
-        core.set_view(core.view.in_epoch(max(core.view.current_epoch, order.epoch)))
-        core.succession.begin_taking(order.slots, [order.source])
-    else:
-        take_without_offer(core, order.slots, [order.source])
+    del core.accepted[order.number]
+    core.set_view(core.view.in_epoch(max(core.view.current_epoch, order.epoch)))
+    core.succession.begin_taking(order.slots, [order.source])
     return OK
 
 
@@ -80,8 +75,8 @@ def speaks_for_shard(core: Core) -> bool:
 
 
 def take_without_offer(core: Core, slots: int, previous: Iterable[NodeId]) -> None:
-    """Take slots from their ``previous`` owners, for CLUSTER SETSLOT NODE and for sources before 0.8.0. This waits only
-    for the replicas of an in-sync set."""
+    """Take slots from their ``previous`` owners, for CLUSTER SETSLOT NODE. This waits only for the replicas of an
+    in-sync set."""
     core.succession.begin_taking(slots, previous)
     if not core.settings.quorum or (core.replies.order.copies == () and not core.succession.unsettled):
         complete_taking(core)

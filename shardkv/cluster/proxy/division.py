@@ -1,11 +1,9 @@
 """Splits multi-key requests by slot, where that preserves their meaning, and merges the replies."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Final, Protocol, TypeAlias
+from typing import Final, Protocol
 
 from ...errors import ReplyError
 from ...keyspace.slots import key_slot
@@ -13,7 +11,7 @@ from ...resp.encoder import encode_error
 from ...resp.reply_cutter import elements
 from .remote_requests import Plan, RemoteRequest
 
-Words: TypeAlias = Sequence[bytes]
+type Words = Sequence[bytes]
 
 
 class Divisible(Protocol):

@@ -5,10 +5,8 @@ meaning. The parts are not atomic together, as they would be on one server; plan
 this module.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from ...resp.reply_cutter import ReplyCutter, elements, text_of
 from ..topology.nodes import FAILING, UNKNOWN_YET
@@ -20,7 +18,7 @@ if TYPE_CHECKING:
     from random import Random
 
 #: Returns the current view of the cluster.
-Views: TypeAlias = Callable[[], ClusterView]
+type Views = Callable[[], ClusterView]
 
 _ERROR: Final = ord("-")
 _NO_SCRIPT: Final = b"-NOSCRIPT"
@@ -123,7 +121,7 @@ def random_key(words: Words, views: Views, dice: Random) -> Plan:
 
 def least_acknowledged(requests: Sequence[Words], slots: Iterable[int], refusal: bytes) -> Plan:
     """WAIT or WAITAOF on several shards, after a request that sets its offset: the lowest of each count. ``refusal``
-    is the reply if a shard does not know that request."""
+    is the reply if a shard refuses that request."""
     remotes = [RemoteRequest(requests, slot, repeatable=True, private=True, all_replies=True) for slot in slots]
     pairs = [ReplyCutter().feed(replies) for replies in (yield remotes)]
     if any(len(pair) == 2 and pair[0][0] == _ERROR for pair in pairs):

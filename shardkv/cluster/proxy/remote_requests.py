@@ -5,12 +5,10 @@ refused during a migration or failover was not executed, so it is redirected or 
 been executed is resent only if it is read-only.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Sequence
 from dataclasses import dataclass
 from enum import Enum
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from ..topology.nodes import Node, NodeId
 from ..topology.view import ClusterView
@@ -62,7 +60,7 @@ class Pause:
 
 
 #: A plan returns the client's encoded reply.
-Plan: TypeAlias = Generator["Sequence[RemoteRequest] | Pause", list[bytes], bytes]
+type Plan = Generator[Sequence[RemoteRequest] | Pause, list[bytes], bytes]
 
 
 class Verdict(Enum):

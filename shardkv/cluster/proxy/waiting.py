@@ -4,8 +4,6 @@ For keys of one slot, the client blocks on the owner and follows the slot if it 
 plan polls which keys exist and pops from the first. No element is popped twice or left undelivered.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Iterator, Sequence
 from itertools import chain, repeat
 from typing import Final
@@ -63,7 +61,7 @@ class Timeout:
         if self._place:
             try:
                 seconds = float(words[self._place]) / self._scale
-            except (ValueError, IndexError):
+            except ValueError, IndexError:
                 return
             if seconds > 0:
                 self.until = clock() + seconds

@@ -16,7 +16,7 @@ of each shard in their nodes.conf. They are the voters, or else all nodes (``vot
    refuses a copy that is not in the latest set it knows; once it accepts, it rejects changes from earlier leaders.
 4. A restart creates a new copy. A node that restarts or replaces its data must be added to the set again, and offers
    itself only once its disk would restore it. If no copy of the set is left, the best of all their disks stands for
-   them (``failover/comparison.py``).
+   them (``failover/comparison.py``). A member whose AOF is whole need not see the other disks (``restores_member``).
 5. The leader holds a lease. A node that records a set promises to accept no other leader for one node timeout
    (``promises.py``). The leader counts from when it sent the request, minus 5 % for clock drift, and only sends replies
    to requests that it had received before the lease ended. A renewal in the same term also covers the time since the
@@ -30,6 +30,7 @@ The proof assumes the following:
 - The clocks' rates differ by less than 5 %, and no clock stands still with its host.
 - No operator forces a leader with TAKEOVER, forces voters, or gives up a member (``membership/given_up.py``).
 - If all members restart, the disk of at least one has every acknowledged write. ``appendfsync always`` ensures that.
+- An AOF that counts as whole has every write that its copy has acknowledged (``persist/aof/whole.py``).
 
 No write is lost: one majority recorded the set under which a write was acknowledged, and another accepted the next
 leader, so some node did both. The latest set it knew was that set (rule 1) or a later one (2); in both, every copy has
@@ -39,11 +40,13 @@ the write. That node accepted the leader in one of two ways (``is_fit``):
 - The leader sent that whole set back, which says that it has compared disks for this very set. The acceptor trusts it.
   The leader has then heard each member's position after its restart, and none was later than its own. One of those
   disks has the write. A position in the same term is a prefix of the same leader's stream, and the leader of a later
-  term had the write by induction. So a position that is no earlier has the write too.
+  term had the write by induction. So a position that is no earlier has the write too. Or else the leader has restored
+  a member from a whole AOF, and so has the write as that member did.
 
 A primary may also lead only to add a replica with a better disk to the set (``_sponsored`` in ``leading.py``). It then
 is a member that may lack writes. That is safe because its comparison stays pending, so that it serves neither clients
-nor replicas, and because a restart ends its copy.
+nor replicas, and because a restart ends its copy. Its AOF does not restore a member, because it writes nothing in that
+term.
 
 No read is stale, because the node in both majorities waited for the old lease to expire before it accepted the new
 leader (5). ``tests/model/quorum.pml`` has these rules without ``_sponsored``. "The cluster's safety rules" in
@@ -58,8 +61,6 @@ The primary is chosen separately, by the usual election (``election.py``), in wh
 A primary that may not lead serves neither clients nor replicas, and asks an eligible copy to take over.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..bus.messages import SyncAck, SyncRequest
@@ -67,7 +68,6 @@ from ..bus.validation import valid_id
 from ..busy import is_busy
 from ..timing import LEASE_MAX
 from ..topology.leaders import claims_released_slots, has_successor
-from ..voters.records import ALL_NODES
 from .in_sync import Copy, InSync
 from .state import Standbys
 
@@ -90,6 +90,19 @@ def is_member(core: Core) -> bool:
     return noted is None or not noted.copies or Copy(core.view.myself, core.data.copy_id) in noted.copies
 
 
+def restores_member(core: Core) -> bool:
+    """Whether this node has restarted with every write that its copy in the in-sync set has acknowledged."""
+    noted = guarding_set(core)
+    if noted is None or not _has_term_of(core, noted):
+        return False
+    return any(Copy(core.view.myself, copy_id) in noted.copies for copy_id in core.data.earlier_copies)
+
+
+def _has_term_of(core: Core, noted: InSync) -> bool:
+    """A leader begins its term with a write, unless it leads only to admit a better copy."""
+    return core.position.term >= noted.since[0]
+
+
 def standbys(core: Core) -> tuple[Copy, ...]:
     """On a replica: the copies that its leader leaves out of the set only for their speed."""
     is_current = core.now < core.as_replica.standbys.until or is_busy(core, core.view.me.primary or "")
@@ -106,6 +119,20 @@ def may_stand(core: Core) -> bool:
     if is_member(core):
         return True
     return core.now < core.election.called_until and core.view.in_sync[core.view.me.shard_id].names(core.view.myself)
+
+
+def may_be_forced(core: Core) -> bool:
+    """Whether CLUSTER FAILOVER FORCE can promote this replica. One that has restarted may have missed a change of
+    the set, so most voters must have answered it. It would also wait for any member that has reported more data
+    (``failover/comparison.py``)."""
+    if may_stand(core):
+        return True
+    view, noted = core.view, core.view.in_sync[core.view.me.shard_id]
+    heard = {view.myself, *(core.comparison.copy_ids if core.comparison.version == noted.since else ())}
+    if sum(view.votes(node) for node in view.nodes.values() if node.id in heard) < view.quorum:
+        return False
+    reported = (core.peers[node.id].announced.position for node in view.shard_mates if noted.names(node.id))
+    return restores_member(core) and not any(each and each.is_ahead_of(core.position) for each in reported)
 
 
 def reason_to_refuse(core: Core, candidate: Node) -> str:
@@ -131,10 +158,8 @@ def receive_sync_request(core: Core, leader: Peer, request: SyncRequest, link: i
     shard = request.header.shard_id
     if request.known is not None:
         learn(core, shard, request.known)
-    counts_wrongly = leader.announced.release.names_no_leader and core.view.voter_list.acceptors != ALL_NODES
     is_outdated = has_successor(core, request.header) or claims_released_slots(core, request.header)
-    may_lead = not (counts_wrongly or is_outdated)
-    agreed = _sound(request) and may_lead and _note(core, shard, leader.id, request)
+    agreed = _sound(request) and not is_outdated and _note(core, shard, leader.id, request)
     if agreed and request.number and leader.id == core.view.me.primary:
         core.as_replica.standbys = Standbys(request.standby, core.now + request.lease)
     if core.view.is_acceptor or shard == core.view.me.shard_id or not request.term:
@@ -148,7 +173,7 @@ def _answer(core: Core, link: int, request: SyncRequest, *, agreed: bool) -> Non
         core.recording.owed[shard], number = (link, request), 1
     known = None if agreed else core.view.in_sync.get(shard)
     numbers = (request.term, number, request.sent)
-    core.send(link, SyncAck(core.header, *numbers, agreed, core.data.copy_id, known, knows_standby=True))
+    core.send(link, SyncAck(core.header, *numbers, agreed, core.data.copy_id, known))
 
 
 def is_recorded(core: Core, shard: str, version: tuple[int, str, int]) -> bool:

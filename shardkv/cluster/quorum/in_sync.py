@@ -1,7 +1,5 @@
 """What one node knows of a shard's in-sync set, which lists the copies that have every acknowledged write."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
@@ -76,6 +74,8 @@ class AwaitCopies:
       writes, including those without keys.
     - ``missing`` is the number of ``copies`` that do not answer. They do not count for ``min-replicas-to-write``.
     - If ``allows_reads`` is set, the refusal spares the reads whose replies would not have to wait.
+    - If ``allows_stale_reads`` is set, the primary lacks only a majority. The refusal spares those of the same reads
+      that need no lease, although another node may have later writes.
     """
 
     copies: SharedField[tuple[Copy, ...] | None]
@@ -86,6 +86,7 @@ class AwaitCopies:
     gathering: bool = False
     missing: int = 0
     allows_reads: bool = False
+    allows_stale_reads: bool = False
     renewing: bool = False
     lacks_lease: bool = False
     rests_on_disk: bool = field(default=True, compare=False)
@@ -93,7 +94,7 @@ class AwaitCopies:
 
     @property
     def refuses_all(self) -> bool:
-        """Whether the engine refuses every command with keys."""
+        """Whether the engine refuses every command with keys, except for the reads that may be stale."""
         return bool(self.refusal) and not self.allows_reads
 
 

@@ -4,8 +4,6 @@
 (``voters/leases.py``).
 """
 
-from __future__ import annotations
-
 from math import inf
 from typing import TYPE_CHECKING
 
@@ -27,7 +25,7 @@ def forget_answers(core: Core) -> None:
 
 def count_later_answers(core: Core) -> None:
     """Count only the answers to future requests, because the voter list or the node timeout has changed. The lease
-    lasts meanwhile, but for one node timeout at most, since a restarted node before 0.8.0 promises no more."""
+    lasts meanwhile, but for one node timeout at most."""
     core.as_primary.backing = Backing(
         since=core.now, until=min(core.as_primary.backing.until, end_of_lease(core, core.now))
     )

@@ -15,11 +15,9 @@ waiting and an error, in four cases:
   would reveal a write that a member of the set may lack.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import inf
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from ..leases.write_lease import granted_by_majority_until
 from ..phases import Phase, Reason, ReasonCode
@@ -55,9 +53,7 @@ def _may_renew_late(core: Core) -> bool:
         return bool(core.as_primary.leadership.recorded)
     if core.standing.phase in (Phase.FOLLOWING, Phase.CAMPAIGNING):
         return False  # Even if it has just been elected, it has no lease to renew.
-    releases = (peer.announced.release for peer in core.peers.values())
-    is_shown = core.view.voter_list.ids or all(release.proves_late_leases for release in releases)
-    return core.needs_lease and bool(is_shown)
+    return core.needs_lease
 
 
 def await_copies(core: Core) -> None:
@@ -109,42 +105,86 @@ def _awaited_copies(core: Core) -> tuple[Copy, ...] | None:
 
 
 def _decide(core: Core, serial: int) -> AwaitCopies:
-    replies, (phase, reason), needed = core.replies, core.standing, core.settings.min_replicas
+    """Return the order of a primary with quorum durability. It refuses all requests, refuses writes, or serves."""
     copies, until = _awaited_copies(core), granted_by_acceptors_until(core)
-    if copies is not None and core.now < until:
+    count = _count_replicas(core, copies or ())
+    _set_clocks(core, count, has_lease=copies is not None and core.now < until, until=until)
+    order = AwaitCopies(copies, serial, until, abandon=count.has_shrunk_too_far, missing=count.missing)
+    if _refuses_all(core):
+        order = replace(order, refusal=core.standing.reason, abandon=order.abandon or not _is_about_to_lead(core))
+        return replace(order, allows_stale_reads=_lacks_only_a_majority(core))
+    if count.is_short and count.missing and _has_waited_for_replicas(core):
+        return replace(order, refusal=TOO_FEW_REPLICAS, abandon=True, allows_reads=True)
+    if copies is None:
+        return replace(order, gathering=count.is_short)
+    renewing = core.now >= until
+    return replace(order, gathering=renewing or core.now < _gathered_at(core) < inf, renewing=renewing)
+
+
+class _ReplicaCount(NamedTuple):
+    """The awaited replicas, measured against ``min-replicas-to-write``."""
+
+    missing: int  #: how many of them do not answer
+    is_short: bool  #: too few of them answer
+    #: The last order had enough of them, and this one has not. The replies that wait must not be sent then, because
+    #: too few replicas have their writes.
+    has_shrunk_too_far: bool
+
+
+def _count_replicas(core: Core, awaited: tuple[Copy, ...]) -> _ReplicaCount:
+    needed, answering = core.settings.min_replicas, sum(state.copy in awaited for state in usable(core, awaited))
+    has_shrunk_too_far = len(awaited) < needed <= len(core.replies.order.copies or ())
+    return _ReplicaCount(len(awaited) - answering, answering < needed, has_shrunk_too_far)
+
+
+def _set_clocks(core: Core, count: _ReplicaCount, *, has_lease: bool, until: float) -> None:
+    """Start or stop the waits for a lease and for replicas, and note when the next of all waits ends."""
+    replies = core.replies
+    if has_lease:
         replies.refuse_at, replies.patient_until = until, 0.0
     elif replies.refuse_at == inf:
         replies.refuse_at = core.now + core.settings.node_timeout
-    awaited = copies or ()
-    missing = len(awaited) - sum(state.copy in awaited for state in usable(core, awaited))
-    lacks = len(awaited) - missing < needed
-    # Without this, the replies that wait would be sent although too few replicas have their writes.
-    too_few = len(awaited) < needed <= len(replies.order.copies or ())
-    if not lacks:
+    if not count.is_short:
         replies.lacking_since = inf
-    elif missing or too_few:
+    elif count.missing or count.has_shrunk_too_far:
         replies.lacking_since = min(replies.lacking_since, core.now)
-    refuse_at, gathered_at = max(replies.refuse_at, replies.asking_until), replies.lacking_since + GATHERING
-    replies.due = min(
-        moment
-        for moment in (until, refuse_at, replies.patient_until, gathered_at, inf)
-        if moment > core.now or moment == inf
+    ends = until, _refuses_at(core), replies.patient_until, _gathered_at(core)
+    replies.due = min((moment for moment in ends if moment > core.now), default=inf)
+
+
+def _refuses_at(core: Core) -> float:
+    """When a primary without a lease has had its time to ask for one."""
+    return max(core.replies.refuse_at, core.replies.asking_until)
+
+
+def _gathered_at(core: Core) -> float:
+    """When the missing replicas have had their time to reconnect."""
+    return core.replies.lacking_since + GATHERING
+
+
+def _refuses_all(core: Core) -> bool:
+    """Whether this primary has a reason not to serve, and waiting is over or of no use."""
+    phase, reason = core.standing
+    return bool(reason) and (
+        core.now >= _refuses_at(core) or cannot_change_set(core) or phase in (Phase.LOADING, Phase.COMPARING)
     )
 
-    if reason and (core.now >= refuse_at or cannot_change_set(core) or phase in (Phase.LOADING, Phase.COMPARING)):
-        # Only a node that is about to lead keeps replies through a refusal. One that compares may lack writes.
-        waits = core.now < replies.patient_until and phase in (Phase.AWAITING_LEASE, Phase.AWAITING_LEADERSHIP)
-        return AwaitCopies(copies, serial, until, reason, abandon=too_few or not waits, missing=missing)
-    # A new leader that has kept its failed predecessor in the set has nobody to wait for.
-    if lacks and missing and (core.now >= gathered_at or _have_all_failed(core)):
-        return AwaitCopies(copies, serial, until, TOO_FEW_REPLICAS, abandon=True, missing=missing, allows_reads=True)
-    renewing = copies is not None and core.now >= until
-    gathering = lacks if copies is None else renewing or core.now < gathered_at < inf
-    return AwaitCopies(copies, serial, until, abandon=too_few, gathering=gathering, missing=missing, renewing=renewing)
+
+def _lacks_only_a_majority(core: Core) -> bool:
+    """A primary that has recorded no set does not know which of its writes a successor would have."""
+    knows_its_writes = bool(core.as_primary.leadership.recorded) or not core.view.shard_mates
+    return knows_its_writes and core.standing.reason.code in (ReasonCode.NO_LEASE, ReasonCode.NO_LEADERSHIP)
 
 
-def _have_all_failed(core: Core) -> bool:
-    return all(node.failing for node in core.view.shard_mates)
+def _is_about_to_lead(core: Core) -> bool:
+    """Only such a node keeps its replies through a refusal. One that compares its data may lack writes."""
+    is_waiting = core.standing.phase in (Phase.AWAITING_LEASE, Phase.AWAITING_LEADERSHIP)
+    return is_waiting and core.now < core.replies.patient_until
+
+
+def _has_waited_for_replicas(core: Core) -> bool:
+    """A new leader that has kept its failed predecessor in the set has nobody to wait for."""
+    return core.now >= _gathered_at(core) or all(node.failing for node in core.view.shard_mates)
 
 
 def _send(core: Core, order: AwaitCopies) -> None:

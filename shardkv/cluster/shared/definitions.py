@@ -10,13 +10,11 @@ cluster as long as another shard has them. The exception is a shard that was loa
 flush: its definitions do not count, because that shard may have been flushed too.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from msgpack import packb, unpackb
 
@@ -32,8 +30,8 @@ class Kind(StrEnum):
     LIBRARY = "function library"
 
 
-Name: TypeAlias = tuple[Kind, bytes]
-Request: TypeAlias = tuple[bytes, ...]
+type Name = tuple[Kind, bytes]
+type Request = tuple[bytes, ...]
 
 
 class Entry(NamedTuple):
@@ -44,7 +42,7 @@ class Entry(NamedTuple):
     flushed_at: int = 0  #: Unix milliseconds, if FLUSHALL has removed it from this node since the revision
 
 
-Entries: TypeAlias = dict[Name, Entry]
+type Entries = dict[Name, Entry]
 UNKNOWN: Final = Entry()
 
 
@@ -71,7 +69,7 @@ class Definitions:
                 for kind, name, revision, requests, flushed_at, *_ in rows
             }
             return cls(entries, None if saved_at is None else _count(saved_at))
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             raise Malformed("invalid definitions") from None
 
 
@@ -79,7 +77,7 @@ def unpack_requests(data: bytes) -> list[Request]:
     """The reply to ``_FT.DEFINITIONS``. Raises Malformed."""
     try:
         return list(map(_request, unpackb(data)))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise Malformed("invalid definitions") from None
 
 

@@ -13,13 +13,11 @@ confirmed that it has the same entries, the older ones are dropped. The entry ``
 that no change of a user up to its stamp is missing, so a user with such a change and without an entry has been deleted.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Collection, Iterable, Mapping
 from enum import StrEnum
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 FORMAT: Final = 1
 DELETED: Final = ""
@@ -55,12 +53,15 @@ class Entry(NamedTuple):
         return self.stamp if self.passwords_stamp is None else self.passwords_stamp
 
 
-Name: TypeAlias = tuple[Kind, str]
-Entries: TypeAlias = dict[Name, Entry]
+type Name = tuple[Kind, str]
+type Entries = dict[Name, Entry]
 
 CONFIRMED: Final[Name] = (Kind.OPTION, "")
-"""This entry has no value, so versions before 0.8.0 only pass it on. Its ``author`` lists the nodes whose changes it
-covers, because it must say nothing about the users of another cluster that is joined to this one."""
+"""This entry has no value. Its ``author`` lists the nodes whose changes it covers, because it must say nothing
+about the users of another cluster that is joined to this one."""
+LAST_BACKUP: Final[Name] = (Kind.OPTION, "last backup")
+"""This entry has no value either, so a node that does not know it only stores it and passes it on. Its ``author`` ends
+with the Unix time of the backup. The stamp would not do, because one wrong clock can put all later stamps ahead."""
 
 
 class SharedConfig:
@@ -88,6 +89,17 @@ class SharedConfig:
                 last = Entry(0, author, (before or {}).get(name))
             same = name[0] is Kind.USER and value and last.value and passwords_in(value) == passwords_in(last.value)
             self.entries[name] = Entry(stamp, author, value, last.passwords_since if same else None)
+
+    @property
+    def last_backup(self) -> int:
+        """The Unix time of the cluster's last good backup, or 0."""
+        entry = self.entries.get(LAST_BACKUP)
+        seconds = entry.author.rpartition(" ")[2] if entry else ""
+        return int(seconds) if seconds.isdecimal() and len(seconds) < 20 else 0
+
+    def mark_backup(self, author: str, now: int) -> None:
+        """Record that a backup was completed at a Unix time in milliseconds."""
+        self.change({LAST_BACKUP: None}, f"{author} {now // 1000}", now)
 
     def news(self, theirs: Entries) -> Entries:
         """Return those of another node's entries that supersede this node's."""
@@ -173,7 +185,7 @@ def unpack(packed: bytes) -> Entries:
     """The reverse of ``pack``. Raises ValueError."""
     try:
         document = json.loads(packed)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise ValueError("it is not JSON") from None
     match document:
         case {"format": int(version), "entries": list(rows)} if version == FORMAT:

@@ -18,14 +18,11 @@ leader of its sender's shard, a pong corrects a header that is out of date, and 
 ``tests/model/handover.pml`` states the first two rules for a model checker.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Header, Pong
 from ..bus.validation import valid_leader
-from ..releases import release_of
-from .nodes import MASTER, Leader, Node, NodeId, unpack_bitmap
+from .nodes import Leader, Node, unpack_bitmap
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -39,26 +36,9 @@ def learn_leader(core: Core, shard: str, leader: Leader | None) -> None:
     core.set_view(view.led_by(shard, leader))
 
 
-def leader_named_by(core: Core, header: Header) -> Leader | None:
-    """Return who leads the sender's shard, according to the sender."""
-    if not release_of(header).names_no_leader:
-        return header.leader
-    is_owner = header.flags & MASTER and unpack_bitmap(header.slots)
-    return leader_by_config_epoch(core, header.shard_id, header.sender, header.config_epoch) if is_owner else None
-
-
-def leader_by_config_epoch(core: Core, shard: str, owner: NodeId, config_epoch: int) -> Leader | None:
-    """Versions before 0.9.0 name no leader. For them it is the owner of slots with the greatest config epoch."""
-    known = core.view.leaders.get(shard)
-    rival = None if known is None else core.view.nodes.get(known.node)
-    if rival is not None and (rival.id == owner or (rival.slots and config_epoch <= rival.config_epoch)):
-        return None
-    return Leader(config_epoch, owner)
-
-
 def later_leader(core: Core, header: Header) -> Leader | None:
     """Return the leader of the sender's shard, if the sender has not heard of its election."""
-    known, named = core.view.leaders.get(header.shard_id), leader_named_by(core, header)
+    known, named = core.view.leaders.get(header.shard_id), header.leader
     return known if known is not None and (named is None or named < known) else None
 
 

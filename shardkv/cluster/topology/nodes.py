@@ -4,15 +4,13 @@ A slot set is an ``int`` whose bit ``n`` stands for slot ``n``. Comparison, unio
 constantly, take well under a microsecond for any number of slots.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sized
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from itertools import chain
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
-NodeId: TypeAlias = str
+type NodeId = str
 """40 hexadecimal digits."""
 
 SLOTS: Final = 16384
@@ -118,7 +116,7 @@ class Node:
 
     @property
     def can_be_dialled(self) -> bool:
-        """Redis and versions before 0.11.0 keep no last location for a node with NOADDR."""
+        """The nodes.conf of Redis, and of some releases, has no last location for a node with NOADDR."""
         return not self.flags & NOADDR or self.last_location is not None
 
     def without_address(self) -> Node:

@@ -12,16 +12,13 @@ of shardkv's own follow if they are not empty:
 - ``votersBeforeReset:epoch,step/ID/ID acceptors``
 - ``newborn 1``
 
-Redis skips the vars that it does not know. shardkv skips an unknown var only if its value is a number. So versions
-before 0.9.0 can read a file with leaders, but one without ``inSync`` or ``voters`` refuses the file, and so loses no
-commitment.
+Redis skips the vars that it does not know. shardkv skips an unknown var only if its value is a number. So a release
+that does not know a commitment such as ``inSync`` or ``voters`` refuses the file, and does not lose that commitment.
 
 The vars line comes last and every line ends with a newline, so any truncation is detected. The formats of Redis 7.0 and
 7.2+ are accepted: the address may have a bus port, a hostname and named extras
 (``ip:port@bus,hostname,shard-id=...,tls-port=...``). A node with the flag ``noaddr`` has its last address there.
 """
-
-from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -31,6 +28,7 @@ from ..migration.offers import Offer
 from ..peers import Liveness
 from ..quorum.in_sync import Copy, InSync
 from ..voters.records import NO_LIST, Holder, VoterList
+from .node_lines import NodeFields, parse_number
 from .nodes import (
     FLAG_NAMES,
     HANDSHAKE,
@@ -214,42 +212,31 @@ class _Reader:
         if words[0] == "vars":
             self._take_vars(words[1:])
             return
-        if len(words) < 8:
-            raise ValueError(f"expected at least 8 fields for a node, found {len(words)}")
-        identity, address, flags, primary, _ping, _pong, epoch, _link = words[:8]
-        if not valid_id(identity) or identity in self.nodes:
-            raise ValueError(f"invalid or duplicate node id: {identity}")
-        node = _with_address(Node(identity, flags=_flags(flags), config_epoch=_number(epoch)), address)
+        fields = NodeFields.parse(line)
+        if not valid_id(fields.id) or fields.id in self.nodes:
+            raise ValueError(f"invalid or duplicate node id: {fields.id}")
+        node = _with_address(Node(fields.id, flags=_flags(fields.flags), config_epoch=fields.epoch), fields, words[1])
         if node.flags & NOADDR:
             node = node.without_address()
-        if primary != "-":
-            if not valid_id(primary) or not node.is_replica:
-                raise ValueError(f"not the id of a replica's primary: {primary}")
-            node = replace(node, primary=primary)
-        slots = 0
-        for word in words[8:]:
-            slots |= self._take_slots(word)
-        if slots and not node.is_primary:
+        if fields.primary is not None and not (valid_id(fields.primary) and node.is_replica):
+            raise ValueError(f"not the id of a replica's primary: {fields.primary}")
+        if fields.slots and not node.is_primary:
             raise ValueError("a replica owns slots")
-        self.nodes[identity] = replace(node, slots=slots)
+        self.nodes[fields.id] = replace(node, primary=fields.primary, slots=self._take_slots(fields))
 
-    def _take_slots(self, word: str) -> int:
-        if word.startswith("[") and word.endswith("]"):
-            for arrow, moves in (("->-", self.migrating), ("-<-", self.importing)):
-                slot, found, there = word[1:-1].partition(arrow)
-                if found:
-                    if not valid_id(there):
-                        raise ValueError(f"invalid migrating or importing slot: {word}")
-                    moves[_slot(slot)] = there
-                    return 0
-            raise ValueError(f"invalid migrating or importing slot: {word}")
-        start, _, end = word.partition("-")
-        first, last = _slot(start), _slot(end or start)
-        run = bitmap_of_range(first, last) if first <= last else 0
-        if not run or run & self.assigned:
-            raise ValueError(f"slot range is invalid or already assigned: {word}")
-        self.assigned |= run
-        return run
+    def _take_slots(self, fields: NodeFields) -> int:
+        for slot, there in fields.migrating + fields.importing:
+            if not valid_id(there):
+                raise ValueError(f"invalid migrating or importing slot: {slot} has the node id {there}")
+        self.migrating.update(fields.migrating)
+        self.importing.update(fields.importing)
+        before = self.assigned
+        for first, last in fields.slots:
+            run = bitmap_of_range(first, last) if first <= last else 0
+            if not run or run & self.assigned:
+                raise ValueError(f"slot range is invalid or already assigned: {first}-{last}")
+            self.assigned |= run
+        return self.assigned ^ before
 
     def _take_vars(self, words: list[str]) -> None:
         if len(words) % 2:
@@ -263,7 +250,7 @@ class _Reader:
         self.in_sync = dict(map(_noted, filter(None, given.pop(_IN_SYNC, "").split(";"))))
         voters = given.pop(_VOTERS, "")
         self.holders = dict(map(_holder, filter(None, given.pop(_HOLDERS, "").split(";"))))
-        self.epochs = {name: _number(value) for name, value in given.items()}
+        self.epochs = {name: parse_number(value) for name, value in given.items()}
         if "currentEpoch" not in self.epochs or "lastVoteEpoch" not in self.epochs:
             raise ValueError("vars lack currentEpoch or lastVoteEpoch")
         if voters:
@@ -347,7 +334,7 @@ def _parse_slots(text: str) -> int:
     slots = 0
     for word in filter(None, text.split(",")):
         first, _, last = word.partition("-")
-        start, end = _number(first), _number(last or first)
+        start, end = parse_number(first), parse_number(last or first)
         if not start <= end < SLOTS:
             raise ValueError(f"not a range of slots: {word}")
         slots |= bitmap_of_range(start, end)
@@ -368,9 +355,9 @@ def _slots_by_node(text: str) -> dict[NodeId, int]:
 def _offer(text: str) -> Offer:
     """The offer in ``number/ID/SHARD/5,7-9``."""
     number, target, shard, slots = (text.split("/") + [""] * 4)[:4]
-    if not (valid_id(target) and valid_id(shard or target)) or _number(number) >> 63:
+    if not (valid_id(target) and valid_id(shard or target)) or parse_number(number) >> 63:
         raise ValueError(f"invalid offer of slots: {text:.200}")
-    return Offer(_number(number), _parse_slots(slots), target, shard)
+    return Offer(parse_number(number), _parse_slots(slots), target, shard)
 
 
 def _noted(text: str) -> tuple[str, InSync]:
@@ -381,14 +368,14 @@ def _noted(text: str) -> tuple[str, InSync]:
     copies = tuple(Copy(node, copy_id) for node, _, copy_id in (word.partition("=") for word in words))
     if not all(map(valid_id, (shard, leader, then or leader, *(copy.node for copy in copies)))):
         raise ValueError(f"invalid in-sync set: {text:.200}")
-    return shard, InSync(_number(term), leader, copies, (_number(since), then, _number(number)))
+    return shard, InSync(parse_number(term), leader, copies, (parse_number(since), then, parse_number(number)))
 
 
 def _voter_list(text: str, acceptors: int, current_epoch: int) -> VoterList:
     """The list in ``epoch,step/ID/ID``."""
     version, *ids = text.split("/")
     epoch, _, step = version.partition(",")
-    voters = VoterList(_number(epoch), _number(step), tuple(ids), acceptors)
+    voters = VoterList(parse_number(epoch), parse_number(step), tuple(ids), acceptors)
     if not valid_voters(voters, current_epoch):
         raise ValueError(f"invalid list of voters: {text:.200}")
     return voters
@@ -400,24 +387,19 @@ def _holder(text: str) -> tuple[str, Holder]:
     epoch, _, node = given.partition(",")
     if not valid_id(shard) or not valid_id(node):
         raise ValueError(f"invalid lease holder: {text:.200}")
-    return shard, Holder(node, _number(epoch))
+    return shard, Holder(node, parse_number(epoch))
 
 
-def _with_address(node: Node, word: str) -> Node:
-    address, *extras = word.split(",")
-    where, at, bus = address.partition("@")
-    ip, colon, port_text = where.rpartition(":")
-    if not colon:
-        raise ValueError(f"not an address: {word}")
-    port = _number(port_text)
+def _with_address(node: Node, fields: NodeFields, word: str) -> Node:
+    ip, port, extras = fields.host, fields.port, fields.extras
     named: dict[str, str] = {}
     hostname = extras[0] if extras and "=" not in extras[0] else ""
     for extra in extras:
         name, _, value = extra.partition("=")
         named[name] = value
-    bus_port = _number(bus) if at else port + _BUS_OFFSET
-    tls_port = _number(named.get("tls-port") or "0")
-    port = _number(named.get("tcp-port") or str(port))
+    bus_port = fields.bus_port if "@" in word else port + _BUS_OFFSET
+    tls_port = parse_number(named.get("tls-port") or "0")
+    port = parse_number(named.get("tcp-port") or str(port))
     shard, nodename = named.get("shard-id", ""), named.get("nodename", "")
     zone = named.get("availability-zone", "")
     placed = valid_address(ip, port, tls_port, bus_port) or (not ip and not port)
@@ -432,30 +414,17 @@ def _with_address(node: Node, word: str) -> Node:
         hostname=hostname,
         human_nodename=nodename,
         shard_id=shard,
-        endpoint_port=_number(named.get("endpoint-port") or "0"),
+        endpoint_port=parse_number(named.get("endpoint-port") or "0"),
         zone=zone if valid_name(zone) else "",  # Valkey may allow other characters
     )
 
 
-def _flags(word: str) -> int:
+def _flags(names: tuple[str, ...]) -> int:
     flags = 0
-    for name in word.split(","):
+    for name in names:
         if name not in _FLAGS:
             raise ValueError(f"not a flag: {name}")
         flags |= _FLAGS[name]
     if bool(flags & MASTER) == bool(flags & SLAVE):
-        raise ValueError(f"neither master nor slave: {word}")
+        raise ValueError(f"neither master nor slave: {','.join(names)}")
     return flags & ~PFAIL
-
-
-def _number(word: str) -> int:
-    if not (word.isascii() and word.isdigit()) or len(word) > 19:
-        raise ValueError(f"not a number: {word}")
-    return int(word)
-
-
-def _slot(word: str) -> int:
-    slot = _number(word)
-    if slot >= SLOTS:
-        raise ValueError(f"not a slot: {word}")
-    return slot

@@ -4,14 +4,12 @@ The view holds the shared and persisted state: the nodes, slot owners and epochs
 constantly and is kept separately (``peers.py``).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property, reduce
 from itertools import compress, islice
 from operator import is_not, or_
-from typing import Any, Literal, TypeAlias, TypeVar
+from typing import Any, Literal
 
 from ..migration.offers import Offer
 from ..quorum.in_sync import InSync
@@ -33,8 +31,7 @@ from .nodes import (
     slots_of,
 )
 
-State: TypeAlias = Literal["ok", "fail"]
-_Record = TypeVar("_Record")
+type State = Literal["ok", "fail"]
 
 _FOUND_OUT = ("me", "my_shard_primary", "owners", "assigned", "size", "majority_of_nodes", "shard_mates", "_replicas")
 """The cached properties that are computed from the nodes."""
@@ -498,7 +495,7 @@ class ClusterView:
         if self.nodes is other.nodes:
             return []
         here, there = self.nodes.values(), other.nodes.values()
-        pairs = list(compress(zip(there, here, strict=False), map(is_not, there, here)))
+        pairs = list(compress(zip(there, here, strict=False), map(is_not, there, here, strict=False)))
         if len(self.nodes) >= len(other.nodes) and all(before.id == node.id for before, node in pairs):
             return [*pairs, *((None, node) for node in islice(here, len(other.nodes), None))]
         return [
@@ -581,7 +578,7 @@ class ClusterView:
         assert slots_of(seen) == tuple(slot for slot, owner in enumerate(self.owners) if owner is not None)
 
 
-def _of_shards(records: Mapping[str, _Record], shards: set[str]) -> Mapping[str, _Record]:
+def _of_shards[Record](records: Mapping[str, Record], shards: set[str]) -> Mapping[str, Record]:
     return {shard: record for shard, record in records.items() if shard in shards}
 
 

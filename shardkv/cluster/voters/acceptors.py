@@ -2,23 +2,19 @@
 
 ``quorum/durability.py`` has the protocol. The voter list says whose majority it needs:
 
-- Without a list, and while nodes before 0.9.0 remain, a leader needs most of all nodes, because those versions count
-  that majority. If there is a list, it needs most voters too.
-- Otherwise it needs only most voters. The other nodes are told of each set, but promise nothing.
+- Without a list, a leader needs most of all nodes.
+- With a list it needs only most voters. The other nodes are told of each set, but promise nothing.
 
 A majority of new acceptors must know what earlier majorities have decided. Three rules ensure that:
 
 1. A leader counts only the answers to requests that it has sent under its present list (``quorum/lease.py``).
 2. Before each change of the list, the node that makes it gathers the records of a majority, and has a majority store
    their sum. A new voter must have stored it too (``changes.py``).
-3. The switch between all nodes and the voters takes two such changes. In between both majorities count. From the first
-   change on, a node before 0.9.0 cannot lead, so the cluster switches back when one appears.
+3. The switch from all nodes to the voters takes two such changes. Until the second one, both majorities count.
 
 ``tests/model/acceptors.pml`` checks these rules. It also shows that they fail if an operator forces new voters on the
 cluster. To lose as little as possible then, both majorities count again until most nodes have told their records.
 """
-
-from __future__ import annotations
 
 from collections.abc import Collection, Container, Mapping
 from typing import TYPE_CHECKING
@@ -27,7 +23,6 @@ from ..topology.nodes import FAILING, HANDSHAKE, NodeId
 from .records import ALL_NODES, SWITCHING, VOTERS
 
 if TYPE_CHECKING:
-    from ..core import Core
     from ..topology.view import ClusterView
 
 
@@ -54,14 +49,9 @@ def is_majority_reachable(view: ClusterView) -> bool:
     return are_majority(view, {node.id for node in view.nodes.values() if not node.flags & FAILING})
 
 
-def next_acceptors(core: Core) -> int:
+def next_acceptors(view: ClusterView) -> int:
     """Return the kind of acceptors that the next voter list should have."""
-    view, present = core.view, core.view.voter_list.acceptors
-    releases = [peer.announced.release for peer in core.peers.values() if not view.nodes[peer.id].flags & HANDSHAKE]
-    if present == SWITCHING and not is_majority_reachable(view):
-        return present
-    if any(each.names_no_leader for each in releases):
-        return SWITCHING if present == VOTERS else ALL_NODES
-    if present == ALL_NODES:  # A node that has not been heard may be an older one.
-        return SWITCHING if all(each.knows_voters for each in releases) else present
+    present = view.voter_list.acceptors
+    if present == ALL_NODES or (present == SWITCHING and not is_majority_reachable(view)):
+        return SWITCHING
     return VOTERS

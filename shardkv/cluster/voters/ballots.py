@@ -8,18 +8,16 @@ replace it on its return, and undo all writes since. So a vote stays *open* unti
 or a later one. Meanwhile the voter backs no primary of that shard, and the former one has to be elected again.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
-from .records import NO_LIST, VoterList
+from .records import VoterList
 
 if TYPE_CHECKING:
     from ..core import Core
     from ..topology.nodes import NodeId
 
 
-def ballot_refusal(core: Core, candidate: NodeId, epoch: int, theirs: VoterList | None, shard: str = "") -> str:
+def ballot_refusal(core: Core, candidate: NodeId, epoch: int, theirs: VoterList, shard: str = "") -> str:
     """Return why a node whose voter list is ``theirs`` gets no vote in ``epoch``, or an empty string if it may get
     one. Without ``shard``, the vote is for a change of voters."""
     view = core.view
@@ -29,7 +27,7 @@ def ballot_refusal(core: Core, candidate: NodeId, epoch: int, theirs: VoterList 
         return f"reqEpoch ({epoch}) is not curEpoch({view.current_epoch})"
     if _has_voted(core, shard, epoch, candidate):
         return "already voted in this epoch"
-    if _is_older(theirs or NO_LIST, view.voter_list):
+    if _is_older(theirs, view.voter_list):
         return "its list of voters is out of date"
     return ""
 
@@ -61,7 +59,7 @@ def open_vote(core: Core, shard: str) -> int:
     the winner will serve."""
     epoch = core.view.open_votes.get(shard, 0)
     is_over = epoch and (core.now >= core.as_id.votes.running_until.get(shard, 0.0) or _is_fenced_out(core, shard))
-    return epoch if is_over and not core.has_older_electors(shard) else 0
+    return epoch if is_over else 0
 
 
 def _is_fenced_out(core: Core, shard: str) -> bool:

@@ -10,11 +10,8 @@ SETVOTERS reaches the wanted list in steps of one voter:
    Meanwhile it passes on the records of the in-sync sets (``acceptors.py``).
 4. It adds or removes one voter, as version (*e*, 1). Majorities of the two lists intersect.
 
-The first list is the primaries with slots, who vote without one too. It is made only if all nodes know voter lists,
-because a version before 0.5.0 would count its own majority; afterwards none is admitted (``admission.py``).
+The first list is the primaries with slots, who vote without one too.
 """
-
-from __future__ import annotations
 
 from collections.abc import Collection
 from math import inf
@@ -51,8 +48,8 @@ def adopt_list(core: Core, voters: VoterList) -> None:
         core.as_primary.leases.limit(min(granted_by_majority_until(core), core.now + core.settings.node_timeout))
     if voters.ids != core.view.voter_list.ids:
         core.log("notice", f"Voters as of epoch {voters.epoch}: {', '.join(voters.ids)}")
-    if voters.acceptors not in (core.view.voter_list.acceptors, SWITCHING):
-        core.log("notice", f"In-sync sets are now recorded by {'the voters' if voters.acceptors else 'all nodes'}.")
+    if voters.acceptors == VOTERS != core.view.voter_list.acceptors:
+        core.log("notice", "In-sync sets are now recorded by the voters.")
     core.set_view(core.view.but(voter_list=voters))
     core.voters_change_until = _step_deadline(core)
     ask_anew(core)
@@ -64,7 +61,7 @@ def adopt_list(core: Core, voters: VoterList) -> None:
 def force_list(core: Core, ids: tuple[NodeId, ...]) -> None:
     """Replace the list without a majority. A new cluster has no records that its voters could lack."""
     epoch, kind = core.view.next_epoch, min(core.view.voter_list.acceptors, SWITCHING)
-    if not (core.view.assigned or core.view.in_sync) and next_acceptors(core) > kind:
+    if not (core.view.assigned or core.view.in_sync) and next_acceptors(core.view) > kind:
         kind = VOTERS
     core.set_view(core.view.in_epoch(epoch))
     core.as_id.change = None
@@ -102,8 +99,8 @@ def set_voters(core: Core, order: SetVoters) -> Reply:
 
 
 def switch_acceptors(core: Core) -> None:
-    """As the first voter that can, begin a change that concerns only the acceptors. Unless an older node is waiting for
-    it, it gives way to a change that another node may be making."""
+    """As the first voter that can, begin a change that concerns only the acceptors. It gives way to a change that
+    another node may be making."""
     view, voters = core.view, core.view.voter_list
     if (
         core.as_id.change is not None
@@ -111,10 +108,9 @@ def switch_acceptors(core: Core) -> None:
         or len(reachable := view.reachable_voters()) < view.quorum
     ):
         return
-    if any(node < view.myself and not core.peers[node].announced.release.names_no_leader for node in reachable):
+    if any(node < view.myself for node in reachable):
         return
-    wanted = next_acceptors(core)
-    if wanted < voters.acceptors or (wanted > voters.acceptors and core.now >= core.voters_change_until):
+    if next_acceptors(view) > voters.acceptors and core.now >= core.voters_change_until:
         core.as_id.change = Change(voters.ids, _step_deadline(core), voters)
 
 
@@ -128,12 +124,6 @@ def _check_nodes(core: Core, goal: tuple[NodeId, ...]) -> None:
             raise ReplyError(f"ERR Node {identity} is not reachable, so it cannot become a voter")
     if 2 * sum(not view.nodes[identity].flags & FAILING for identity in goal) <= len(goal):
         raise ReplyError("ERR Most of these voters are not reachable: the cluster would stop")
-    for peer in () if view.voter_list.ids else core.peers.values():
-        if not peer.announced.release.knows_voters and not view.nodes[peer.id].flags & HANDSHAKE:
-            raise ReplyError(
-                f"ERR Node {peer.id} ({view.nodes[peer.id].address}) has not answered, or runs a release without "
-                "voters. Start it, upgrade it or remove it first"
-            )
 
 
 def _step_deadline(core: Core) -> float:
@@ -179,9 +169,9 @@ def _hold_election(core: Core, change: Change) -> None:
     if won := [epoch for epoch, votes in change.rounds.items() if _has_majority(core, votes)]:
         view, change.epoch, change.rounds = core.view, won[-1], {}
         ids = view.voter_list.ids or tuple(sorted(node.id for node in view.nodes.values() if node.owns_slots))
-        kind = view.voter_list.acceptors if view.voter_list.ids else next_acceptors(core)
+        kind = view.voter_list.acceptors if view.voter_list.ids else next_acceptors(core.view)
         _publish(core, change, VoterList(change.epoch, 0, ids, kind))
-        change.planned = VoterList(change.epoch, 1, _next_list(core, ids, change.goal), next_acceptors(core))
+        change.planned = VoterList(change.epoch, 1, _next_list(core, ids, change.goal), next_acceptors(core.view))
 
 
 def _await_records(core: Core, change: Change) -> None:
@@ -194,7 +184,7 @@ def _await_records(core: Core, change: Change) -> None:
         return
     _publish(core, change, change.planned)
     core.broadcast(Pong(core.header))
-    if change.known.ids == change.goal and change.known.acceptors == next_acceptors(core):
+    if change.known.ids == change.goal and change.known.acceptors == next_acceptors(core.view):
         core.as_id.change = None
     else:
         change.epoch, change.gives_up_at = 0, _step_deadline(core)
@@ -212,8 +202,6 @@ def _pass_on_records(core: Core, change: Change) -> bool:
         change.records, change.due = tuple(view.in_sync.items()), core.now
     change.has_stored[view.myself] = has_stored(core, change.records)
     stored = {node for node, is_done in change.has_stored.items() if is_done}
-    if planned.acceptors == ALL_NODES:  # Older nodes cannot confirm, which does not matter if there are no records.
-        return are_majority(view, stored) or not change.records
     return _has_majority(core, stored) and (planned.acceptors != VOTERS or set(planned.ids) - set(known.ids) <= stored)
 
 
@@ -257,8 +245,6 @@ def receive_voters_ack(core: Core, sender: Peer, ack: VotersAck) -> None:
 def receive_voters_request(core: Core, proposer: Peer, request: VotersRequest, link: int) -> None:
     """Vote, or confirm the list in the request's header, which has been adopted if it was newer."""
     theirs = request.header.voters
-    if theirs is None:
-        return
     if theirs.epoch != request.epoch:
         if _vote(core, proposer.id, request.epoch, theirs):
             core.send(link, VotersAck(core.header, request.epoch, False))

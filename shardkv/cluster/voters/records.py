@@ -1,7 +1,5 @@
 """What a node persists about voters."""
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from ..topology.nodes import NodeId
@@ -19,7 +17,7 @@ class VoterList(NamedTuple):
 
     ``epoch`` is the epoch of the election that allowed this version. ``step`` is 0 for the unchanged list, and 1 after
     the change. ``ids`` are sorted. If there are none, the primaries with slots vote. ``acceptors`` says who
-    records the in-sync sets (``acceptors.py``). Versions before 0.9.0 leave that field out.
+    records the in-sync sets (``acceptors.py``).
     """
 
     epoch: int = 0

@@ -1,7 +1,5 @@
 """ARGREP: the elements of an array that match texts, globs or regular expressions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator
 from itertools import islice
 from typing import Any, Final, NamedTuple
@@ -74,7 +72,7 @@ class _Search:
         self._given = given
         self._predicates: list[_Predicate] = []
 
-    def compile(self) -> Generator[None, None, None]:
+    def compile(self) -> Generator[None]:
         """Build the predicates. Raises ReplyError."""
         for kind, word in self._given:
             if self._predicates and kind == b"RE":

@@ -1,7 +1,5 @@
 """Array commands that set and delete elements or move the cursor."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 
@@ -11,7 +9,6 @@ from ...errors import ReplyError
 from ...resp.numbers import parse_int_or
 from ...resp.replies import BigNumber
 from ...state.context import Context
-from ...state.upgrades import require_current_replicas
 from ...values.arrays import MAX_INDEX, ArrayValue
 from .indexes import RANGE, array_command, index_reply, parse_index
 
@@ -23,7 +20,6 @@ _EACH: Final = "O(log N) for each element"
 
 
 def _writable(ctx: Context, name: bytes) -> ArrayValue:
-    require_current_replicas(ctx, "arrays")
     return ctx.write(name, ArrayValue, ArrayValue)
 
 
@@ -50,7 +46,7 @@ def armset(ctx: Context, words: list[bytes]) -> int:
     if len(words) % 2:
         raise ctx.command.arity_error()
     indexes = [parse_index(word) for word in words[2::2]]
-    added = sum(map(_writable(ctx, words[1]).set, indexes, words[3::2]))
+    added = sum(map(_writable(ctx, words[1]).set, indexes, words[3::2], strict=False))
     ctx.touch(words[1], "armset", len(indexes))
     return added
 
@@ -115,7 +111,7 @@ def ardelrange(ctx: Context, words: list[bytes]) -> int:
 
 def _delete(ctx: Context, name: bytes, starts: Sequence[int], ends: Sequence[int], event: str) -> int:
     held = ctx.lookup_write(name, ArrayValue)
-    deleted = 0 if held is None else sum(map(held.delete, starts, ends))
+    deleted = 0 if held is None else sum(map(held.delete, starts, ends, strict=False))
     if deleted:
         ctx.touch(name, event, deleted)
         if not held:

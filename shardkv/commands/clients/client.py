@@ -1,7 +1,5 @@
 """CLIENT subcommands for a connection's attributes and modes. LIST and KILL are in ``listing``."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...declaration.flags import ALL_NODES_AGREE, Flags
@@ -11,6 +9,7 @@ from ...errors import NotAnInteger, ReplyError, WrongSubcommand
 from ...resp.numbers import INT64_MAX, parse_int
 from ...resp.replies import NO_REPLY, OK, Reply, Simple
 from ...state.context import Context
+from ...utf8 import to_text
 from .connection import check_name
 
 _FLAGS = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
@@ -67,7 +66,7 @@ def client_setname(ctx: Context, name: bytes) -> Simple:
 def client_setinfo(ctx: Context, words: list[bytes]) -> Simple:
     """Sets the name or version of the client's library, for CLIENT LIST."""
     attribute, given = words[2], words[3]
-    shown = attribute.decode("utf-8", "surrogateescape")
+    shown = to_text(attribute)
     name = attribute.lower()
     if name not in (b"lib-name", b"lib-ver"):
         raise ReplyError(f"ERR Unrecognized option '{shown}'")

@@ -1,11 +1,10 @@
 """Valkey's CLIENT CAPA and CLIENT IMPORT-SOURCE."""
 
-from __future__ import annotations
-
 from ...declaration.flags import Flags
 from ...declaration.grammar import flag, one_of, value
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
+from ...observation.slow_log_senders import CAPABILITY
 from ...resp.replies import OK, Simple
 from ...state.context import Context
 
@@ -28,16 +27,18 @@ def client_capa(ctx: Context, *capabilities: bytes) -> Simple:
     ctx.session.redirects |= b"redirect" in words
     ctx.session.knows_cluster |= b"cluster" in words
     ctx.session.shares_link |= b"shared-link" in words
-    ctx.session.unlimited |= b"unlimited" in words and _may_act_as_node(ctx)
+    ctx.session.unlimited |= b"unlimited" in words and _may_send(ctx, b"_TXN", b"")
+    ctx.session.names_senders |= CAPABILITY in words and _may_send(ctx, b"_SENDER", b"", b"", b"")
     ctx.session.refresh()
     return OK
 
 
-def _may_act_as_node(ctx: Context) -> bool:
-    user, internal = ctx.session.user, ctx.commands.names.table.get("_txn")
+def _may_send(ctx: Context, *words: bytes) -> bool:
+    """Whether the client may send this internal command of the nodes."""
+    user, internal = ctx.session.user, ctx.commands.names.table.get(words[0].decode().lower())
     if ctx.sharding.cluster is None or internal is None:
         return False
-    return user is None or ctx.clients.access.refusal(user, internal, [b"_TXN", b""], link=True) is None
+    return user is None or ctx.clients.access.refusal(user, internal, list(words), link=True) is None
 
 
 @command(

@@ -1,11 +1,8 @@
 """Connection commands: authentication, protocol version and database selection."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from ...acl.users import DEFAULT
-from ...config.quoting import to_bytes
 from ...declaration.flags import Flags
 from ...declaration.grammar import block, integer, maybe, value
 from ...declaration.spec import command
@@ -15,6 +12,7 @@ from ...resp.replies import OK, PONG, Reply, Simple
 from ...state.context import Context
 from ...state.session import Session
 from ...state.versions import REDIS_VERSION
+from ...utf8 import to_bytes, to_text
 
 _OPEN = Flags.NO_AUTH | Flags.NOSCRIPT | Flags.LOADING | Flags.STALE | Flags.FAST | Flags.ALLOW_BUSY
 _INT_MAX: Final = 2**31 - 1
@@ -147,7 +145,7 @@ def hello(ctx: Context, words: list[bytes]) -> dict[bytes, Any]:
             check_name(name)
             at += 2
         else:
-            shown = words[at].decode("utf-8", "surrogateescape")
+            shown = to_text(words[at])
             raise ReplyError(f"ERR Syntax error in HELLO option '{shown}'")
     if credentials is not None:
         _authenticate(ctx, *credentials)

@@ -4,20 +4,18 @@ Redis accepts a type or IDs for LIST, and option-value pairs for KILL. Valkey 8.
 filters and NOT- variants. Both forms are supported. Filters that Redis has use Redis's error texts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Final, TypeAlias
+from typing import Final
 
-from ...config.quoting import to_text
 from ...errors import NotAnInteger, ReplyError, SyntaxFault
 from ...resp.numbers import parse_int
 from ...state.clients.client_info import flags_of
 from ...state.context import Context
 from ...state.session import Session
+from ...utf8 import to_text
 
-Filter: TypeAlias = Callable[[Session], bool]
+type Filter = Callable[[Session], bool]
 
 #: Client types by name, including the legacy and Valkey aliases.
 _TYPES: Final = {
@@ -39,7 +37,7 @@ def client_type(word: bytes) -> str:
     """A client's type from its name in either case. Raises ReplyError."""
     kind = _TYPES.get(word.upper())
     if kind is None:
-        shown = word[:128].decode("utf-8", "surrogateescape")
+        shown = to_text(word[:128])
         raise ReplyError(f"ERR Unknown client type '{shown}'")
     return kind
 

@@ -3,8 +3,6 @@
 Outside cluster mode all subcommands return the same error.
 """
 
-from __future__ import annotations
-
 from ...cluster.migration.tasks import info_fields
 from ...cluster.topology.nodes import SLOTS
 from ...declaration.flags import Doc, Flags
@@ -248,7 +246,7 @@ def cluster_getkeysinslot(ctx: Context, slot: int, count: int) -> Reply:
     cluster_port(ctx)
     if not 0 <= slot < SLOTS or count < 0:
         raise ReplyError("ERR Invalid slot or number of keys")
-    return [] if slot in ctx.db.hidden else ctx.db.keys_in_slot(slot, count)
+    return [] if slot in ctx.db.hidden else ctx.session.seen_keys(ctx.db.keys_in_slot(slot, count))
 
 
 def count_in_slot(ctx: Context, slot: int) -> int:

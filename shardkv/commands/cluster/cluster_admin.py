@@ -3,8 +3,6 @@
 Each is passed to the cluster state machine as an order, and the machine supplies the reply.
 """
 
-from __future__ import annotations
-
 from ipaddress import ip_address
 from typing import Any
 
@@ -132,6 +130,7 @@ def cluster_setslot(ctx: Context, words: list[bytes]) -> Reply:
         if action == b"IMPORTING":
             return _order(ctx, orders.SetSlotImporting(slot, node))
         if action == b"MIGRATING":
+            _check_other_databases(ctx, slot)
             # No need to wait for the disk: MIGRATE and ASK do, and until then losing the state is harmless.
             return port.order(orders.SetSlotMigrating(slot, node))
         reply = port.order(orders.SetSlotNode(slot, node, count_in_slot(ctx, slot)))
@@ -139,6 +138,19 @@ def cluster_setslot(ctx: Context, words: list[bytes]) -> Reply:
     if len(words) == 4 and action == b"STABLE":
         return _order(ctx, orders.SetSlotStable(slot))
     raise ReplyError("ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP")
+
+
+def _check_other_databases(ctx: Context, slot: int) -> None:
+    """redis-cli moves only the keys of database 0, and then gives the slot to a node that lacks the others. A client
+    shows that it knows of them by selecting another database. Raises ReplyError."""
+    view = cluster_port(ctx).machine.view
+    begins = view.holder(slot) == view.myself and slot not in view.migrating
+    if begins and ctx.db.index == 0 and count_in_slot(ctx, slot) > ctx.db.count_in_slot(slot):
+        raise ReplyError(
+            f"ERR slot {slot} has keys in other databases than 0, which redis-cli would leave behind. Run "
+            "shardkv-admin fix and shardkv-admin reshard. A tool that moves them too must SELECT another database "
+            "first, as valkey-cli does with -n 1"
+        )
 
 
 # ---- membership

@@ -5,8 +5,6 @@ fingerprint is not this server's, the position is ignored and the slot is scanne
 the fingerprint is 0.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import Any, Final
@@ -20,6 +18,7 @@ from ...keyspace.slots import SLOT_COUNT, key_slot
 from ...resp.numbers import parse_int
 from ...state.context import Context
 from ...state.late_modules import orders
+from ...utf8 import to_text
 from ..keys.scan import DEFAULT_COUNT, shown
 from ..keys.sort import pattern_slot
 from .cluster import cluster_port
@@ -120,7 +119,7 @@ def _read(ctx: Context, words: list[bytes]) -> _Options:
             if options.count < 1:
                 raise SyntaxFault
         elif token == b"TYPE":
-            options.kind = word.decode("utf-8", "surrogateescape")
+            options.kind = to_text(word)
             if not ctx.modules.has_type(options.kind.lower()):
                 raise ReplyError(f"ERR unknown type name '{options.kind}'")
             options.kind = options.kind.lower()

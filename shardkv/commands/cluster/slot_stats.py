@@ -1,11 +1,9 @@
 """CLUSTER SLOT-STATS: usage statistics per slot, as in Valkey 8 and Redis 8.2."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from itertools import islice
-from typing import Final, TypeAlias
+from typing import Final
 
 from ...cluster.topology.nodes import ranges_of
 from ...declaration.flags import Flags
@@ -20,7 +18,7 @@ from ...state.context import Context
 from ...state.late_modules import orders
 from .cluster import cluster_port, count_in_slot
 
-Metrics: TypeAlias = dict[bytes, Callable[[int], float]]
+type Metrics = dict[bytes, Callable[[int], float]]
 
 #: Keys sampled per slot, and elements per key, to estimate memory.
 _SAMPLES: Final = 8

@@ -4,11 +4,11 @@ A command deletes the expired fields among those it accesses, or all of them if 
 propagated as HDEL before the command's own effects. Constant-time commands delete at most one batch and skip the rest.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final, TypeVar
+from itertools import filterfalse
+from typing import TYPE_CHECKING, Final
 
+from ...keyspace.expiry import count_timed
 from ...state.context import Context
 from ...state.keys.expiration import HDEL_FIELDS
 from ...values.hashes import HashValue
@@ -22,8 +22,6 @@ if TYPE_CHECKING:
 _COUNTED: Final = 1000
 #: Random draws per requested field before falling back to deleting all expired fields.
 _DRAWS: Final = 16
-
-T = TypeVar("T", bound=TimedCollection)
 
 
 def read_hash(ctx: Context, name: bytes, fields: Sequence[bytes] | None = None) -> HashValue | None:
@@ -58,7 +56,7 @@ def peek_hash(ctx: Context, name: bytes) -> HashValue | None:
     return held if held is None or not held.timed else with_few_expired(ctx, name, held)
 
 
-def with_few_expired(ctx: Context, name: bytes, held: T) -> T | None:
+def with_few_expired[T: TimedCollection](ctx: Context, name: bytes, held: T) -> T | None:
     """The hash or set after at most one batch of expired fields is deleted; None if no field is left."""
     if len(held) <= HDEL_FIELDS:
         return without_expired(ctx, name, held, None)
@@ -75,7 +73,7 @@ def is_due(ctx: Context, held: TimedCollection, field: bytes | None = None) -> b
     return at is not None and at < ctx.db.now
 
 
-def without_expired(ctx: Context, name: bytes, held: T, fields: Sequence[bytes] | None) -> T | None:
+def without_expired[T: TimedCollection](ctx: Context, name: bytes, held: T, fields: Sequence[bytes] | None) -> T | None:
     """The hash without the expired ones among ``fields`` (None: all); None if no field is left."""
     now = ctx.db.now
     first = held.next_expiry
@@ -121,8 +119,7 @@ def hashes_that_expire(db: Database) -> int:
     """How many hashes and sets have fields or members that expire."""
     if len(db.hash_times) > _COUNTED:
         return len(db.hash_times)
-    held = (db.view(name) for name, _ in db.hash_times.items() if not db.hides(name))
-    return sum(isinstance(value, TimedCollection) and value.next_expiry is not None for value in held)
+    return count_timed(db.values, filterfalse(db.hides, db.hash_times) if db.hidden else db.hash_times)
 
 
 def forget_if_empty(ctx: Context, name: bytes, held: Collection) -> None:

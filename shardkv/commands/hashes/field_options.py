@@ -1,7 +1,5 @@
 """Parses ``FIELDS numfields ...`` at any position among the options: the HEXPIRE family, HGETEX and HSETEX."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from itertools import islice
 from operator import length_hint
@@ -9,6 +7,7 @@ from typing import Final
 
 from ...errors import ReplyError
 from ...resp.numbers import parse_int_or
+from ...utf8 import to_text
 
 _INT_MAX: Final = 2**31 - 1
 
@@ -34,7 +33,7 @@ def read_fields(
         token = word.upper()
         if token != keyword:
             if not take_option(token, rest):
-                raise ReplyError(f"ERR unknown argument: {word.decode('utf-8', 'surrogateescape')}")
+                raise ReplyError(f"ERR unknown argument: {to_text(word)}")
             continue
         if fields:
             raise ReplyError(f"ERR {keyword.decode()} keyword specified multiple times")

@@ -1,7 +1,5 @@
 """BLESS: protects keys from eviction."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any, Final
 
@@ -13,7 +11,6 @@ from ...errors import ReplyError, SyntaxFault
 from ...keyspace.blessings import NO_EVICT, bless_request
 from ...resp.numbers import parse_int
 from ...state.context import Context
-from ...state.upgrades import require_replicas_of_8_12
 from .scan import parse_cursor
 
 _FLAG: Final = flag("NO-EVICT")
@@ -51,7 +48,6 @@ def _existing_key(ctx: Context, words: list[bytes]) -> bytes:
 def bless_set(ctx: Context, words: list[bytes]) -> int:
     """Protects a key from eviction under every policy. Returns 1 if it was not protected before."""
     name = _existing_key(ctx, words)
-    require_replicas_of_8_12(ctx, "BLESS")
     if changed := ctx.db.blessed.add(name):
         ctx.touch(name, "bless")
     return int(changed)
@@ -92,4 +88,4 @@ def bless_scan(ctx: Context, words: list[bytes]) -> list[Any]:
     if words[3].upper() != NO_EVICT or count < 1:
         raise SyntaxFault
     after, found = ctx.db.blessed.scan(ctx.db, cursor, count)
-    return [b"%d" % after, [name for name in found if ctx.glance(name) is not None]]
+    return [b"%d" % after, [name for name in ctx.session.seen_keys(found) if ctx.glance(name) is not None]]

@@ -1,25 +1,21 @@
 """DUMP and RESTORE, in the serialization format of Redis and Valkey."""
 
-from __future__ import annotations
-
 from typing import Final
 
-from ...config.quoting import to_text
 from ...declaration.flags import READ, Doc, Flags, KeyUse
 from ...declaration.grammar import flag, integer, key, maybe, value
 from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.blessings import bless_request
-from ...keyspace.extended_values import is_extended
 from ...persist.rdb.faults import PATH_HASH, RdbFault
-from ...persist.rdb.opcodes import MODULE_2, VALKEY_PATH_HASH, VERSION_FIELD_TIMES, VERSION_VALKEY, VERSION_VALKEY_READ
+from ...persist.rdb.opcodes import VALKEY_PATH_HASH, VERSION_FIELD_TIMES, VERSION_VALKEY, VERSION_VALKEY_READ
 from ...persist.rdb.payload import dump, load, split_blessing, unsealed, with_checksum
 from ...persist.rdb.versions import version_of
 from ...resp.numbers import INT64_MAX, parse_int
 from ...resp.replies import OK, Simple
 from ...state.context import Context
-from ...state.upgrades import RELEASED_MODULE, require_current_replicas, require_replicas_for, require_replicas_of_8_12
+from ...utf8 import to_text
 
 _GRAMMAR: Final = (
     key("key", KeyUse.OW | KeyUse.UPDATE),
@@ -113,9 +109,6 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
     except RdbFault:
         raise ReplyError("ERR Bad data format") from None
 
-    if is_extended(held) or (payload[0] == MODULE_2 and held.type_name != RELEASED_MODULE):
-        require_current_replicas(ctx, f"this kind of {held.type_name} value")
-    require_replicas_for(ctx, held)
     recent = VERSION_FIELD_TIMES < opened[1] != VERSION_VALKEY and version_of(held) < opened[1]
     # Replicas and the AOF get the lowest version that holds the value.
     payload = dump(held, ctx.config, name, whole=True) if recent else with_checksum(payload)
@@ -153,7 +146,6 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
 
 def _check_blessing(ctx: Context, name: bytes) -> None:
     """Raise ReplyError if BLESS SET would be refused."""
-    require_replicas_of_8_12(ctx, "BLESS")
     if refusal := ctx.clients.access.refuse(ctx.session, ctx.commands.names.table["bless|set"], bless_request(name)):
         raise ReplyError(refusal.text)
 

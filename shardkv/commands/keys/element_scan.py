@@ -1,10 +1,8 @@
 """What HSCAN, SSCAN and ZSCAN share: the options, and the steps of a large page."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Final, TypeVar
+from typing import Final
 
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int
@@ -13,8 +11,6 @@ from ...values.globs import glob
 _PAGE: Final = 10
 #: A larger COUNT is served in several steps, so that the elements that do not match are freed in between.
 _STEP: Final = 4096
-
-Found = TypeVar("Found")
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +49,7 @@ def scan_options(words: list[bytes], *, of_hash: bool = False) -> ScanOptions:
     return ScanOptions(count, matches, no_values)
 
 
-def scan_page(
+def scan_page[Found](
     scan: Callable[[int, int], tuple[int, Found]], cursor: int, count: int, select: Callable[[Found], Iterable[bytes]]
 ) -> list[bytes | list[bytes]]:
     """Visit about ``count`` elements, and return the reply. ``select`` turns one step's elements into its words."""

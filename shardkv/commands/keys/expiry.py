@@ -1,13 +1,12 @@
 """Commands that set, remove and query key expiration."""
 
-from __future__ import annotations
-
 from ...declaration.flags import READ, Flags, KeyUse
 from ...declaration.grammar import flag, integer, key, maybe, one_of, unix_time
 from ...declaration.spec import command
 from ...errors import ReplyError
 from ...resp.numbers import INT64_MAX, INT64_MIN, parse_int
 from ...state.context import Context
+from ...utf8 import to_text
 from ..strings.options import invalid_expiry
 from .keys import look_no_touch
 
@@ -110,7 +109,7 @@ def _conditions(words: list[bytes]) -> frozenset[bytes]:
         return frozenset()
     for word in words[3:]:
         if word.upper() not in (b"NX", b"XX", b"GT", b"LT"):
-            raise ReplyError(f"ERR Unsupported option {word.decode('utf-8', 'surrogateescape')}")
+            raise ReplyError(f"ERR Unsupported option {to_text(word)}")
     given = frozenset(word.upper() for word in words[3:])
     if b"NX" in given and len(given) > 1:
         raise ReplyError("ERR NX and XX, GT or LT options at the same time are not compatible")

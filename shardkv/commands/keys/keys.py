@@ -3,8 +3,6 @@
 Expiration is in ``expiry``; KEYS and SCAN are in ``scan``.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from ...declaration.flags import CHANGE, READ, Flags, KeyUse
@@ -26,6 +24,9 @@ if TYPE_CHECKING:
 _SUM = ("request_policy:multi_shard", "response_policy:agg_sum")
 #: How many times RANDOMKEY tries to find an unexpired key on a replica.
 _RANDOM_TRIES = 100
+#: How often RANDOMKEY draws for a user who may not use every key.
+RANDOM_DRAWS = 100
+ONLY_HIDDEN_KEYS = f"NOPERM RANDOMKEY has drawn {RANDOM_DRAWS} keys that this user may not use. Use SCAN."
 
 
 def look_no_touch(ctx: Context, name: bytes) -> Any:
@@ -145,6 +146,14 @@ def unlink(ctx: Context, *names: bytes) -> int:
 )
 def randomkey(ctx: Context) -> bytes | None:
     """Returns a random key, or null when there are none."""
+    for _ in range(RANDOM_DRAWS):
+        name = _draw_key(ctx)
+        if name is None or ctx.session.seen_keys([name]):
+            return name
+    raise ReplyError(ONLY_HIDDEN_KEYS)
+
+
+def _draw_key(ctx: Context) -> bytes | None:
     tries = _RANDOM_TRIES if ctx.keys.expiring.suspended or ctx.sharding.locks.holds else 0
     while (name := ctx.db.choose(ctx.rng)) is not None:
         tries -= 1

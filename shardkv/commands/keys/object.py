@@ -1,7 +1,5 @@
 """OBJECT: inspects the internals of a key."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from ...declaration.flags import Flags, KeyUse
@@ -68,9 +66,7 @@ def object_refcount(ctx: Context, name: bytes) -> int | None:
 
 @command("OBJECT IDLETIME", _KEY, flags=Flags.READONLY, group="generic", since="2.2.3", tips=_TIPS)
 def object_idletime(ctx: Context, name: bytes) -> int | None:
-    """Returns the seconds since a key was last accessed. The keys of a hash slot share one access time unless maxmemory
-    is set with an LRU policy.
-    """
+    """Returns the seconds since a key was last accessed."""
     if _look_up(ctx, name) is None:
         return None
     if _policy(ctx).endswith("lfu"):

@@ -1,9 +1,7 @@
 """Shared by the pop commands: their arguments, and popping from the first key that exists."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from ...declaration.flags import Flags, KeyUse
 from ...declaration.grammar import double, integer, maybe
@@ -14,9 +12,8 @@ from ...values.lists import ListValue
 from ...values.zsets import ZSetValue
 from .blocking import deadline_of, now_or_later
 
-V = TypeVar("V", ListValue, ZSetValue)
 #: Pops from the value at a key, propagates the pop and returns the reply.
-Pop = Callable[[Context, bytes, V], list[Any]]
+type Pop[V] = Callable[[Context, bytes, V], list[Any]]
 
 TAKE: Final = KeyUse.RW | KeyUse.ACCESS | KeyUse.DELETE
 COUNT: Final = maybe(integer("count", token="COUNT"))
@@ -57,7 +54,9 @@ def pop_request(words: list[bytes], at: int, first: bytes, last: bytes) -> tuple
     return words[at + 1 : after], where == first, count
 
 
-def pop_first(ctx: Context, names: Sequence[bytes], kind: type[V], pop: Pop[V]) -> list[Any] | None:
+def pop_first[V: (ListValue, ZSetValue)](
+    ctx: Context, names: Sequence[bytes], kind: type[V], pop: Pop[V]
+) -> list[Any] | None:
     """Pop from the first key that exists; None if none does. Raises WrongType."""
     for name in names:
         held = ctx.lookup_write(name, kind)
@@ -66,6 +65,8 @@ def pop_first(ctx: Context, names: Sequence[bytes], kind: type[V], pop: Pop[V]) 
     return None
 
 
-def pop_or_block(ctx: Context, names: Sequence[bytes], timeout: bytes, kind: type[V], pop: Pop[V]) -> Any:
+def pop_or_block[V: (ListValue, ZSetValue)](
+    ctx: Context, names: Sequence[bytes], timeout: bytes, kind: type[V], pop: Pop[V]
+) -> Any:
     """Like ``pop_first``, but block until a key exists or the timeout expires. Raises ReplyError."""
     return now_or_later(ctx, names, kind, deadline_of(ctx, timeout), lambda ctx: pop_first(ctx, names, kind, pop))

@@ -1,7 +1,5 @@
 """KEYS and SCAN."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Any, Final
@@ -55,8 +53,8 @@ def keys(ctx: Context, text: bytes) -> list[bytes]:
     db = ctx.db
     slot = pattern_slot(text)
     if slot is None:
-        return glob_keys(db, matches or _any)
-    names = [] if slot in db.hidden else db.keys_in_slot(slot, db.count_in_slot(slot))
+        return ctx.session.seen_keys(glob_keys(db, matches or _any))
+    names = [] if slot in db.hidden else ctx.session.seen_keys(db.keys_in_slot(slot, db.count_in_slot(slot)))
     return [name for name in names if (matches is None or matches(name)) and not db.expired(name, slot)]
 
 
@@ -99,7 +97,7 @@ def _scan_slot(db: Database, slot: int, cursor: int, count: int) -> tuple[int, l
 
 
 def shown(ctx: Context, found: list[bytes], text: bytes | None, kind: str | None) -> list[bytes]:
-    """Filter keys by an optional pattern and an optional type."""
+    """Filter keys by the user's permissions, an optional pattern and an optional type."""
     matches = None if text is None else _filter(text)
     if ctx.db.expiring:  # expired keys are deleted even if they do not match
         found = [name for name in found if ctx.glance(name) is not None]
@@ -107,7 +105,7 @@ def shown(ctx: Context, found: list[bytes], text: bytes | None, kind: str | None
         found = [name for name in found if matches(name)]
     if kind is not None:
         found = [name for name in found if (value := ctx.glance(name)) is not None and type_name(value).lower() == kind]
-    return found
+    return ctx.session.seen_keys(found)
 
 
 def parse_cursor(word: bytes) -> int:

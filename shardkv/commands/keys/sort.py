@@ -1,12 +1,10 @@
 """SORT: orders a list, set or sorted set numerically, alphabetically or by the values of other keys."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from itertools import repeat
 from operator import contains
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from ...declaration.flags import READ, AtIndex, Flags, KeySpec, KeyUse, Range, Unknown
 from ...declaration.grammar import Arg, block, flag, integer, key, maybe, one_of, pattern
@@ -26,12 +24,12 @@ from ..hashes.expired_fields import without_expired
 from ..lists.lists import fill_of
 from .bless import repeat_blessing
 
-Sortable: TypeAlias = ListValue | SetValue | ZSetValue
+Sortable = ListValue | SetValue | ZSetValue
 
 #: The most elements in one replicated RPUSH.
 _PUSHED_AT_ONCE: Final = 1024
 #: Maps an element to the value that a pattern refers to, or None.
-Lookup: TypeAlias = Callable[[bytes], bytes | None]
+type Lookup = Callable[[bytes], bytes | None]
 
 #: The number of arguments of each option that has any.
 _SKIPPED: Final = {b"LIMIT": 2, b"GET": 1, b"BY": 1, b"STORE": 1}

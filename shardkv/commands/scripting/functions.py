@@ -1,7 +1,5 @@
 """FCALL, and FUNCTION for managing libraries."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any, Final
@@ -17,6 +15,7 @@ from ...persist.rdb.payload import with_checksum
 from ...resp.replies import OK, SetReply, Simple
 from ...scripting.shebang import flag_names
 from ...state.context import Context
+from ...utf8 import to_bytes, to_text
 from ...values.corruption import Malformed
 from ...values.globs import glob
 
@@ -100,7 +99,7 @@ def function_load(ctx: Context, words: list[bytes]) -> bytes:
     replace = False
     for word in options:
         if word.upper() != b"REPLACE":
-            raise ReplyError(f"ERR Unknown option given: {word.decode('utf-8', 'surrogateescape')}")
+            raise ReplyError(f"ERR Unknown option given: {to_text(word)}")
         replace = True
     with _changing_libraries(ctx):
         return ctx.scripts.load_library(code, replace=replace, no_time_limit=ctx.applying_stream)
@@ -191,7 +190,7 @@ def _list_options(words: list[bytes]) -> tuple[bytes | None, bool]:
                 raise ReplyError("ERR library name argument was not given")
             pattern = words[at]
         else:
-            raise ReplyError(f"ERR Unknown argument {words[at].decode('utf-8', 'surrogateescape')}")
+            raise ReplyError(f"ERR Unknown argument {to_text(words[at])}")
         at += 1
     return pattern, with_code
 
@@ -256,7 +255,7 @@ def function_stats(ctx: Context) -> dict[bytes, Any]:
     shown: dict[bytes, Any] | None = None
     if running is not None and running.is_function:
         shown = {
-            b"name": running.name.encode("utf-8", "surrogateescape"),
+            b"name": to_bytes(running.name),
             b"command": running.words,
             b"duration_ms": int(scripts.running_seconds() * 1000),
         }

@@ -1,14 +1,11 @@
 """ACL: manages users and their permissions."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from ...acl.log import Entry
 from ...acl.rules import RuleFault, Unmatched, is_name
 from ...acl.selector import Selector
 from ...acl.users import DEFAULT, FileFault
-from ...config.quoting import to_bytes, to_text
 from ...declaration.flags import ALL_NODES_AGREE, Flags
 from ...declaration.grammar import flag, integer, maybe, one_of, value
 from ...declaration.reach import Reach
@@ -18,6 +15,7 @@ from ...errors import ReplyError, WrongSubcommand
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Reply, SetReply, Simple
 from ...state.context import Context
+from ...utf8 import to_bytes, to_text
 from .sharing import not_yet_shared, refuse_lockout, share_if_wanted, users_now
 
 _OPEN: Final = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE

@@ -1,12 +1,9 @@
 """BACKUP: a copy of a node's data as of a chosen moment, taken while it serves. ``preload-file`` restores it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from ...config.quoting import to_bytes
 from ...declaration.flags import Flags
 from ...declaration.reach import Reach
 from ...declaration.spec import command, container
@@ -14,6 +11,7 @@ from ...errors import ReplyError
 from ...persist.aof.backup import BackupPort
 from ...resp.replies import OK, Simple
 from ...state.context import Context
+from ...utf8 import to_bytes
 
 _subcommand: Final = partial(command, flags=Flags.ADMIN | Flags.NOSCRIPT, group="server", since="8.10.0")
 

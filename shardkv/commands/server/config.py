@@ -1,13 +1,10 @@
 """CONFIG: reads and changes options at runtime."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...acl.users import DEFAULT
 from ...cluster.shared.shared_config import Kind, Name
 from ...config import Config
-from ...config.quoting import to_bytes, to_text
 from ...config.schema import IMMUTABLE, set_failed
 from ...declaration.flags import ALL_NODES_AGREE, Flags
 from ...declaration.grammar import block, value
@@ -16,6 +13,7 @@ from ...declaration.spec import command, container
 from ...errors import Loading, ReplyError, SyntaxFault
 from ...resp.replies import OK, Simple
 from ...state.context import Context
+from ...utf8 import to_bytes, to_text
 from .protection import is_local
 from .sharing import is_shared, refuse_lockout, share_if_wanted, users_now
 

@@ -4,12 +4,10 @@ DEBUG is one command, not a container, so its subcommands have a small table of 
 with ``debug``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Final, TypeAlias
+from typing import Final
 
 from ...config.kinds import memory
 from ...declaration.docstrings import docstring_of
@@ -21,13 +19,14 @@ from ...resp.encoder import encode
 from ...resp.numbers import parse_float, parse_int
 from ...resp.replies import OK, BigNumber, Encoded, Push, Reply, SetReply, Simple, Verbatim
 from ...state.context import Context
+from ...utf8 import to_text
 from ...values.stored import encoding
 from ...values.strings import string_bytes
 from ..cluster.cluster import cluster_port
 from .digest import ZERO, digest_all, digest_value
 from .protection import refusal_of
 
-Verb: TypeAlias = Callable[..., Reply]
+type Verb = Callable[..., Reply]
 
 _LEADING_NUMBER: Final = re.compile(rb"\s*([+-]?[0-9]+)")
 _LRU_MASK: Final = 2**24 - 1
@@ -208,7 +207,7 @@ def _positive(word: bytes) -> int:
 @debug("ERROR", "<string>", 1, 1)
 def error(ctx: Context, text: bytes) -> Reply:
     """Reply with <string> as an error, for testing clients."""
-    raise ReplyError(text.decode("utf-8", "surrogateescape"))
+    raise ReplyError(to_text(text))
 
 
 @debug("LOG", "<message>", 1, 1)

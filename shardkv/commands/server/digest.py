@@ -4,17 +4,15 @@ The algorithm matches redis-server's (debug.c), so digests of the two servers ar
 hashing it with the digest so far; *xor* adds unordered data. Value types register with ``digests``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import reduce
 from hashlib import sha1
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from ...keyspace.database import Database
 from ...values.strings import string_bytes
 
-Feed: TypeAlias = Callable[[bytes, Any], bytes]
+type Feed = Callable[[bytes, Any], bytes]
 
 ZERO: Final = bytes(20)
 #: Only the presence of a TTL is hashed, because clocks differ between servers.

@@ -1,7 +1,5 @@
 """LATENCY: latency spikes and per-command latency histograms."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...declaration.flags import Flags
@@ -11,6 +9,7 @@ from ...declaration.spec import Command, command, container
 from ...errors import ReplyError
 from ...resp.replies import Verbatim
 from ...state.context import Context
+from ...utf8 import to_bytes, to_text
 
 _FLAGS = Flags.ADMIN | Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 _SINCE = "2.8.13"
@@ -22,10 +21,7 @@ container("LATENCY", group="server", since=_SINCE, doc="A container for latency 
 @command("LATENCY LATEST", flags=_FLAGS, group="server", reach=Reach.EACH_SHARD, since=_SINCE, tips=_ALL_NODES)
 def latency_latest(ctx: Context) -> list[Any]:
     """Returns each event's latest spike (Unix time and milliseconds) and its longest spike."""
-    return [
-        [event.encode("utf-8", "surrogateescape"), *numbers]
-        for event, *numbers in ctx.statistics.instruments.latency.latest()
-    ]
+    return [[to_bytes(event), *numbers] for event, *numbers in ctx.statistics.instruments.latency.latest()]
 
 
 @command(
@@ -62,7 +58,7 @@ def latency_graph(ctx: Context, event: bytes) -> Verbatim:
     drawn = ctx.statistics.instruments.latency.graph(_name(event), ctx.now // 1000)
     if drawn is None:
         raise ReplyError(f"ERR No samples available for event '{_name(event)}'")
-    return Verbatim(drawn.encode("utf-8", "surrogateescape"))
+    return Verbatim(to_bytes(drawn))
 
 
 @command("LATENCY DOCTOR", flags=_FLAGS, group="server", since=_SINCE, tips=_ALL_NODES)
@@ -103,4 +99,4 @@ def _with_subcommands(found: Command | None) -> list[Command]:
 
 
 def _name(word: bytes) -> str:
-    return word.decode("utf-8", "surrogateescape")
+    return to_text(word)

@@ -1,11 +1,8 @@
 """MODULE: list, load and unload modules written in Python."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 
-from ...config.quoting import to_text
 from ...declaration.flags import Flags
 from ...declaration.grammar import block, maybe, value
 from ...declaration.reach import Reach
@@ -13,6 +10,7 @@ from ...declaration.spec import command, container
 from ...errors import ReplyError, SyntaxFault
 from ...resp.replies import OK, Simple
 from ...state.context import Context
+from ...utf8 import to_text
 from .protection import refusal_of
 
 _FLAGS = Flags.ADMIN | Flags.NOSCRIPT

@@ -1,7 +1,5 @@
 """Replication commands: roles, synchronization, WAIT and FAILOVER."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 
@@ -12,15 +10,16 @@ from ...declaration.grammar import block, flag, integer, maybe, one_of, value
 from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
-from ...persist.aof import synced
 from ...replication import comparison
 from ...replication.primary import NO_AOF, Phase, Replica
-from ...replication.replica import FOLLOWS, READS, READS_8_12, READS_EXTENDED, TAIL_ONLY
+from ...replication.replica import FOLLOWS, READS, READS_8_12, TAIL_ONLY
 from ...resp.numbers import INT64_MAX, parse_int, parse_int_or
 from ...resp.replies import NO_REPLY, OK, Reply, Simple
 from ...state.context import Context
 from ...state.replication.acknowledgements import NO_LOCAL_AOF
+from ...state.replication.synced_writes import FSYNC_FIELD
 from ...state.sharding import ledger, revisions
+from ...utf8 import to_bytes, to_text
 from ...values.corruption import Malformed
 from .comparison import answer_as_replica
 from .debug import debug
@@ -49,7 +48,7 @@ def _follow(ctx: Context, host: bytes, port: bytes) -> Simple:
     if ctx.session.is_replica:
         raise ReplyError("ERR Command is not valid when client is a replica.")
     number = parse_int_or(port, "ERR Invalid master port", 0, _PORT_MAX)
-    address = (host.decode("utf-8", "surrogateescape"), number)
+    address = (to_text(host), number)
     known = replication.address
     if known is not None and (known[0].lower(), known[1]) == (address[0].lower(), number):
         return Simple("OK Already connected to specified master")
@@ -105,15 +104,15 @@ def role(ctx: Context) -> Reply:
     replication = ctx.replication
     replication.flush()
     if replication.address is not None:
-        host, port = primary_address(ctx)
+        host, port = primary_address(ctx, hides_cluster=ctx.session.mode.hides_cluster)
         link = replication.link
         word = "connect" if link is None else link.state.word
         offset = replication.history.offset if replication.history.known else -1
-        return [b"slave", host.encode("utf-8", "surrogateescape"), port, word.encode(), offset]
+        return [b"slave", to_bytes(host), port, word.encode(), offset]
     replicas: list[Reply] = []
     for replica in replication.primary.replicas.values():
         if replica.phase is Phase.ONLINE:
-            host, port = replica_address(ctx, replica)
+            host, port = replica_address(ctx, replica, hides_cluster=ctx.session.mode.hides_cluster)
             replicas.append([host.encode(), b"%d" % port, b"%d" % replica.acked])
     return [b"master", replication.history.offset, replicas]
 
@@ -142,6 +141,7 @@ def sync(ctx: Context) -> Any:
 def psync(ctx: Context, words: list[bytes]) -> Any:
     """Starts replication on this connection, resuming from a replication ID and offset if possible."""
     replication = ctx.replication
+    replication.syncs.refuse_outdated(ctx.session)
     replication_id = words[1].decode("ascii", "backslashreplace")
     if len(words) > 3 and words[3].lower() == b"failover":
         _take_over(ctx, replication_id)
@@ -195,7 +195,7 @@ def replconf(ctx: Context, words: list[bytes]) -> Any:
             return NO_REPLY
         setter = _SETTERS.get(name)
         if setter is None:
-            raise ReplyError(f"ERR Unrecognized REPLCONF option: {words[at].decode('utf-8', 'surrogateescape')}")
+            raise ReplyError(f"ERR Unrecognized REPLCONF option: {to_text(words[at])}")
         setter(replication.downstream.introduce(ctx.session), text)
     return OK
 
@@ -254,7 +254,7 @@ _FROM_PRIMARY: Final[dict[bytes, Callable[[Context, bytes], None]]] = {
     revisions.FIELD: _set_revisions,
     slot_state.FIELD: _set_slot_state,
     comparison.FIELD: answer_as_replica,
-    synced.FIELD: _sync_aof,
+    FSYNC_FIELD: _sync_aof,
 }
 
 
@@ -265,7 +265,7 @@ def _set_port(replica: Replica, text: bytes) -> None:
 def _set_address(replica: Replica, text: bytes) -> None:
     if len(text) >= _ADDRESS_MAX:
         raise ReplyError(f"ERR REPLCONF ip-address provided by replica instance is too long: {len(text)} bytes")
-    replica.announced_address = text.decode("utf-8", "surrogateescape")
+    replica.announced_address = to_text(text)
 
 
 def _set_capability(replica: Replica, text: bytes) -> None:
@@ -273,7 +273,6 @@ def _set_capability(replica: Replica, text: bytes) -> None:
     replica.takes_mark = replica.takes_mark or text.lower() == b"eof"
     replica.speaks_psync2 = replica.speaks_psync2 or text.lower() == b"psync2"
     replica.reads_redis = replica.reads_redis or text.lower() == READS
-    replica.reads_extended = replica.reads_extended or text.lower() == READS_EXTENDED
     replica.reads_8_12 = replica.reads_8_12 or text.lower() == READS_8_12
     replica.tail_only = replica.tail_only or text.lower() == TAIL_ONLY
     if text.startswith(FOLLOWS):
@@ -288,14 +287,14 @@ def _set_filter(replica: Replica, text: bytes) -> None:
     words = text.split()
     for word in words:
         if word.lower() != b"functions":
-            shown = word.decode("utf-8", "surrogateescape")
+            shown = to_text(word)
             raise ReplyError(f"ERR Unsupported rdb-filter-only option: {shown}")
     replica.without_data = True
     replica.without_functions = not words
 
 
 def _set_version(replica: Replica, text: bytes) -> None:
-    replica.version = text.decode("utf-8", "surrogateescape")
+    replica.version = to_text(text)
 
 
 _SETTERS: Final[dict[bytes, Callable[[Replica, bytes], None]]] = {
@@ -428,7 +427,7 @@ def failover(ctx: Context, words: list[bytes]) -> Simple:
                 raise ReplyError("ERR FAILOVER timeout must be greater than 0")
             at += 1
         elif option == b"to" and left >= 2 and target is None:
-            target = (words[at + 1].decode("utf-8", "surrogateescape"), parse_int(words[at + 2]))
+            target = (to_text(words[at + 1]), parse_int(words[at + 2]))
             at += 2
         elif option == b"force" and not force:
             force = True

@@ -1,8 +1,5 @@
 """Server commands: DBSIZE, FLUSHDB, FLUSHALL, SWAPDB, TIME, INFO and SHUTDOWN."""
 
-from __future__ import annotations
-
-from ...config.quoting import to_bytes
 from ...declaration.flags import Flags
 from ...declaration.grammar import flag, maybe, one_of, value
 from ...declaration.reach import Reach
@@ -12,6 +9,7 @@ from ...keyspace.database import Database
 from ...resp.replies import NO_REPLY, OK, Reply, Simple, Verbatim
 from ...state.context import Context
 from ...state.sharding.definitions import note_flush
+from ...utf8 import to_bytes, to_text
 from ..clients.connection import database_index
 from .info.info import render
 
@@ -159,7 +157,7 @@ def time(ctx: Context) -> list[bytes]:
 )
 def info(ctx: Context, *sections: bytes) -> Verbatim:
     """Returns information and statistics about the server, by sections."""
-    names = [section.decode("utf-8", "surrogateescape").lower() for section in sections]
+    names = [to_text(section).lower() for section in sections]
     return Verbatim(to_bytes(render(ctx, names)))
 
 

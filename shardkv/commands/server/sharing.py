@@ -3,20 +3,16 @@
 A command first changes this node as it does a standalone server. What that has led to is then recorded and sent.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
-from typing import Final, TypeVar
+from typing import Final
 
 from ...acl.user import User
 from ...acl.users import DEFAULT
 from ...cluster.shared.shared_config import DELETED, Kind, Name
 from ...config import Config
-from ...config.quoting import to_bytes, to_text
 from ...errors import ReplyError
 from ...state.context import Context
-
-R = TypeVar("R")
+from ...utf8 import to_bytes, to_text
 
 _NOT_STORED: Final = "ERR The change is in force, but could not be stored. Check the server logs."
 _CUT_OFF: Final = (
@@ -35,9 +31,19 @@ def refuse_lockout(ctx: Context, planned: Mapping[bytes, User | None]) -> None:
     cluster, config = ctx.sharding.cluster, ctx.config
     if cluster is None or not is_shared(ctx) or not cluster.shared.needs_user:
         return
-    name = to_bytes(config.masteruser) if config.masterauth and config.masteruser else DEFAULT
-    if name in planned and _admits(ctx.clients.access.users.get(name), config) and not _admits(planned[name], config):
+    name = _user_of_nodes(config)
+    if name in planned and can_spread(ctx) and not _admits(planned[name], config):
         raise ReplyError(_CUT_OFF)
+
+
+def can_spread(ctx: Context) -> bool:
+    """Whether the nodes can log in to each other, if the others have the same users as this one."""
+    cluster, user = ctx.sharding.cluster, ctx.clients.access.users.get(_user_of_nodes(ctx.config))
+    return cluster is not None and (not cluster.shared.needs_user or _admits(user, ctx.config))
+
+
+def _user_of_nodes(config: Config) -> bytes:
+    return to_bytes(config.masteruser) if config.masterauth and config.masteruser else DEFAULT
 
 
 def _admits(user: User | None, config: Config) -> bool:
@@ -59,21 +65,28 @@ def not_yet_shared(ctx: Context, values: Mapping[Name, str | None]) -> dict[Name
     return {name: value for name, value in values.items() if name not in entries or entries[name].value != value}
 
 
-def share_if_wanted(
+def share_if_wanted[R](
     ctx: Context, values: Mapping[Name, str | None], reply: R, before: Mapping[Name, str | None] | None = None
 ) -> R:
     """``share`` if the client changes the whole cluster."""
     return share(ctx, values, reply, before) if values and is_shared(ctx) else reply
 
 
-def share(
+def share[R](
     ctx: Context, values: Mapping[Name, str | None], reply: R, before: Mapping[Name, str | None] | None = None
 ) -> R:
-    """Make these values the cluster's. Outside a transaction, the reply waits until the other nodes have stored them or
-    failed to. ``before``: the changed users as they were."""
-    cluster, session = ctx.sharding.cluster, ctx.session
+    """Make these values the cluster's, and ``spread`` them. ``before``: the changed users as they were."""
+    cluster = ctx.sharding.cluster
     assert cluster is not None
     cluster.shared.config.change(values, cluster.view.myself, ctx.now, before)
+    return spread(ctx, reply)
+
+
+def spread[R](ctx: Context, reply: R) -> R:
+    """Store and send the changed entries. Outside a transaction, the reply waits until the other nodes have stored them
+    or failed to."""
+    cluster, session = ctx.sharding.cluster, ctx.session
+    assert cluster is not None
     stored = cluster.shared.store()
     blocked = None
 

@@ -4,8 +4,6 @@ They are replicated with absolute times and without conditions. Redis leaves con
 its replicas ignore them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 from typing import Final
@@ -15,7 +13,6 @@ from ...declaration.grammar import block, flag, integer, key, maybe, one_of, uni
 from ...declaration.spec import command
 from ...errors import ReplyError
 from ...state.context import Context
-from ...state.upgrades import require_replicas_of_8_12
 from ...values.sets import SetValue
 from ...values.timed_sets import TimedSet
 from ..hashes.expired_fields import forget_if_empty, touch_fields, without_expired
@@ -26,7 +23,6 @@ from .lookup import expiry_of, find_set, make_timed
 
 _NO_MEMBER: Final = -2
 _NO_TIME: Final = -1
-_FEATURE: Final = "expiring set members"
 
 _MEMBERS: Final = block("members", integer("nummembers"), value("member", many=True), token="MEMBERS")
 _KEY: Final = key("key", KeyUse.RW | KeyUse.UPDATE)
@@ -71,7 +67,6 @@ def _expire(ctx: Context, words: list[bytes], *, seconds: bool, relative: bool) 
     held = ctx.lookup_write(name, SetValue)
     at = field_time(ctx, words[2], seconds=seconds, relative=relative)
     members, condition = fields_and_condition(words[3:], TimedSet.wording)
-    require_replicas_of_8_12(ctx, _FEATURE)
     held = _unexpired(ctx, name, held, members)
     if held is None or not any(map(held.__contains__, members)):
         return [_NO_MEMBER] * len(members)
@@ -154,7 +149,6 @@ def saddex(ctx: Context, words: list[bytes]) -> int:
     """Adds members to a set and sets or clears their expiry times, all or none: 1 if anything has changed."""
     name, request = words[1], _Addition(ctx, words)
     members, at = list(dict.fromkeys(request.members)), request.at
-    require_replicas_of_8_12(ctx, _FEATURE)
     held = find_set(ctx, name, members)
     if not request.is_allowed(held):
         return 0

@@ -1,7 +1,5 @@
 """XCLAIM and XAUTOCLAIM, and how claims are replicated."""
 
-from __future__ import annotations
-
 from itertools import islice
 from typing import Any, Final
 
@@ -11,6 +9,7 @@ from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int_or
 from ...state.context import Context
+from ...utf8 import to_text
 from ...values.streams.groups import NO_CONSUMER, Consumer, Delivery, Group
 from ...values.streams.ids import format_id
 from .ids import group_of, notice, parse_id, parse_start, propagate_only
@@ -100,7 +99,7 @@ class _ClaimOptions:
             elif token == b"JUSTID":
                 self.just_ids = True
             elif at + 1 == end or token not in (b"IDLE", b"TIME", b"RETRYCOUNT", b"LASTID"):
-                shown = words[at].decode("utf-8", "surrogateescape")
+                shown = to_text(words[at])
                 raise ReplyError(f"ERR Unrecognized XCLAIM option '{shown}'")
             else:
                 at += 1

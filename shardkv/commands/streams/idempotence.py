@@ -1,7 +1,5 @@
 """Idempotent producers: XADD's IDMP and IDMPAUTO, XCFGSET and XIDMPRECORD."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...declaration.flags import Flags, KeyUse
@@ -11,7 +9,6 @@ from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Simple
 from ...state.context import Context
-from ...state.upgrades import require_current_replicas
 from ...values.streams import StreamValue
 from ...values.streams.producers import MAX_DURATION, MAX_SIZE, Producers
 from .ids import count_changes, find_stream, parse_id
@@ -42,7 +39,6 @@ def own_producers(ctx: Context, name: bytes, held: StreamValue) -> Producers:
 
 
 def _existing(ctx: Context, name: bytes) -> StreamValue:
-    require_current_replicas(ctx, "idempotent producers")
     held = find_stream(ctx, name)
     if held is None:
         raise ReplyError("ERR no such key")

@@ -1,7 +1,5 @@
 """Stream ID parsing and other helpers shared by the stream commands."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Any, Final
@@ -9,6 +7,7 @@ from typing import Any, Final
 from ...errors import ReplyError, WrongSubcommand
 from ...resp.numbers import INT64_MIN
 from ...state.context import Context
+from ...utf8 import to_text
 from ...values.streams import StreamValue
 from ...values.streams.groups import Group
 from ...values.streams.ids import MAX_ID, SEQ_MASK, format_id, make_id
@@ -118,7 +117,7 @@ def wrong_subcommand(words: list[bytes]) -> ReplyError:
 
 def no_group(text: str, *words: bytes) -> ReplyError:
     """An error text with keys and names in it."""
-    return ReplyError("NOGROUP " + text.format(*(word.decode("utf-8", "surrogateescape") for word in words)))
+    return ReplyError("NOGROUP " + text.format(*(to_text(word) for word in words)))
 
 
 def group_of(ctx: Context, name: bytes, group_name: bytes, *, writes: bool = False) -> tuple[StreamValue, Group]:

@@ -1,7 +1,5 @@
 """XNACK: consumers return pending entries to their group."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...declaration.flags import Flags, KeyUse
@@ -10,7 +8,7 @@ from ...declaration.spec import command
 from ...errors import ReplyError
 from ...resp.numbers import parse_int, parse_int_or
 from ...state.context import Context
-from ...state.upgrades import require_current_replicas
+from ...utf8 import to_text
 from ...values.streams.groups import MAX_DELIVERIES
 from ...values.streams.producers import DEFAULT_LIMITS
 from .deleting import IDS
@@ -44,7 +42,6 @@ def xnack(ctx: Context, words: list[bytes]) -> int:
     if step is None:
         raise ReplyError("ERR mode must be SILENT, FAIL, or FATAL")
     ids, retries, force = _read_options(words)
-    require_current_replicas(ctx, "XNACK")
     forced = held.look_up(ids) if force else ()
     released = 0
     for id in ids:
@@ -85,7 +82,7 @@ def _read_options(words: list[bytes]) -> tuple[list[int], int | None, bool]:
                 raise ReplyError("ERR Invalid RETRYCOUNT value, must be >= 0")
             at += 2
         else:
-            raise ReplyError(f"ERR Unrecognized XNACK option '{words[at].decode('utf-8', 'surrogateescape')}'")
+            raise ReplyError(f"ERR Unrecognized XNACK option '{to_text(words[at])}'")
     if not ids:
         raise ReplyError("ERR syntax error, expected IDS keyword")
     return [parse_id(word) for word in ids], retries, force

@@ -1,15 +1,13 @@
 """MAXCOUNT and MAXSIZE of XREAD and XREADGROUP: limits for the whole reply, across streams."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import islice, takewhile
-from typing import Final, TypeAlias
+from typing import Final
 
 from ...resp.numbers import INT64_MAX
 from ...values.streams.ids import format_id
 
-Entry: TypeAlias = tuple[int, list[bytes]]
+type Entry = tuple[int, list[bytes]]
 
 #: Bytes of an entry's two array headers, and around a bulk string; both without the digits of the length.
 _ENTRY_FRAME: Final = 7

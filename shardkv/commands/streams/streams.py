@@ -3,8 +3,6 @@
 XREAD is in ``reading``; consumer groups are in ``groups``.
 """
 
-from __future__ import annotations
-
 from itertools import islice
 from typing import Any
 
@@ -15,7 +13,6 @@ from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, NullArray, Simple
 from ...state.context import Context
-from ...state.upgrades import require_current_replicas
 from ...values.streams import StreamValue
 from ...values.streams.ids import MAX_ID, format_id
 from ...values.streams.nodes import ENTRY_BYTES_MAX
@@ -80,7 +77,6 @@ def xadd(ctx: Context, words: list[bytes]) -> bytes | None:
     if held is None and options is not None and not options.make:
         return None
     if options is not None and options.producer:
-        require_current_replicas(ctx, "idempotent producers")
         options.iid = options.iid or content_id(data)
         if held is not None and options.id is None and (first := _duplicate_of(ctx, held, options)) is not None:
             return format_id(first)

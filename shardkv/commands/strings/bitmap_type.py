@@ -4,10 +4,6 @@ Only the node that a client writes to applies ``bitmap-default-roaring``. It tel
 choice with BITCONVERT and BITROAROP, which clients cannot call.
 """
 
-from __future__ import annotations
-
-from typing import TypeAlias
-
 from ...declaration.flags import CHANGE, Flags
 from ...declaration.grammar import key
 from ...declaration.spec import TABLE, command
@@ -15,11 +11,10 @@ from ...errors import WrongType
 from ...keyspace.slots import key_slot
 from ...resp.replies import OK, Simple
 from ...state.context import STRING_TYPES, Context
-from ...state.upgrades import require_replicas_of_8_12
 from ...values.bitmaps import BitmapValue
 from ...values.bits import Text, bit_text
 
-Bits: TypeAlias = Text | BitmapValue
+type Bits = Text | BitmapValue
 
 
 def read_bits(ctx: Context, name: bytes) -> Bits | None:
@@ -38,11 +33,8 @@ def length_of(bits: Bits) -> int:
 
 
 def makes_bitmaps(ctx: Context) -> bool:
-    """Whether the option applies to the running write. Raises ReplyError if a replica lacks the type."""
-    if not ctx.config.bitmap_default_roaring or ctx.applying_stream:
-        return False
-    require_replicas_of_8_12(ctx, "the bitmap type")
-    return True
+    """Whether the option applies to the running write."""
+    return ctx.config.bitmap_default_roaring and not ctx.applying_stream
 
 
 def writable_bitmap(ctx: Context, name: bytes, last: int) -> tuple[BitmapValue, bool] | None:
@@ -72,10 +64,9 @@ def _convert(ctx: Context, name: bytes) -> None:
 
 
 def refuse_clients(ctx: Context) -> None:
-    """Raise ReplyError unless the command comes from a primary, an AOF or a slot migration, and may run here."""
+    """Raise ReplyError unless the command comes from a primary, an AOF or a slot migration."""
     if not ctx.applying_stream:
         raise ctx.commands.names.unknown(ctx.words, known=False)
-    require_replicas_of_8_12(ctx, "the bitmap type")
 
 
 @command("BITCONVERT", key("key", CHANGE), flags=Flags.WRITE, group="bitmap", since="8.12.0")

@@ -1,7 +1,5 @@
 """Conditional string commands: MSETEX, DELEX and DIGEST."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...declaration.flags import READ, AtIndex, Flags, KeyNum, KeySpec, KeyUse
@@ -87,7 +85,7 @@ def msetex(ctx: Context, words: list[bytes]) -> int:
         wanted = options.condition == b"XX"
         if any((ctx.lookup_any(name) is not None) != wanted for name in names):
             return 0
-    # Replicas may be too old to know this command.
+    # A replica may be a Redis that does not know this command.
     expiry = () if options.expiry is None else (b"KEEPTTL",) if at is None else (b"PXAT", b"%d" % at)
     for name, text in zip(names, words[3:end:2], strict=True):
         ctx.store(name, text, keep_ttl=options.expiry is not None)

@@ -1,7 +1,5 @@
 """HyperLogLog commands: approximate distinct counts in at most 12 kilobytes."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from ...declaration.flags import READ, AtIndex, Doc, Flags, KeySpec, KeyUse, Range
@@ -11,6 +9,7 @@ from ...declaration.spec import command
 from ...errors import ReplyError
 from ...resp.replies import OK, Simple
 from ...state.context import Context
+from ...utf8 import to_text
 from ...values.bits import bit_text, grown
 from ...values.hyperloglog import (
     NO_REGISTERS,
@@ -109,7 +108,9 @@ def pfcount(ctx: Context, name: bytes, *names: bytes) -> int:
     if known is not None:
         return known
     count = cardinality(registers_of(text))
-    # The count is cached in the string itself, so this is a write and must be replicated.
+    # The count is cached in the string itself, so this is a write. It must be replicated, and would wait for the disk.
+    if ctx.replication.propagation.synced.is_failing:
+        return count
     data = grown(text, 0)
     keep_cardinality(data, count)
     ctx.db.put(name, _stored(data))
@@ -184,7 +185,7 @@ def pfdebug(ctx: Context, verb: bytes, name: bytes) -> Any:
             return Simple("sparse" if is_sparse(data) else "dense")
         case b"TODENSE":
             return 1 if _densify(ctx, name, data) else 0
-    raise ReplyError(f"ERR Unknown PFDEBUG subcommand '{verb.decode('utf-8', 'surrogateescape')}'")
+    raise ReplyError(f"ERR Unknown PFDEBUG subcommand '{to_text(verb)}'")
 
 
 def _densify(ctx: Context, name: bytes, data: bytearray) -> bool:

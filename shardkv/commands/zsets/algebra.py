@@ -1,10 +1,8 @@
 """Unions, intersections and differences of sorted sets, and of plain sets, whose members have a score of 1."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from ...declaration.flags import READ, Flags, KeyUse
 from ...declaration.grammar import flag, integer, key, maybe, one_of
@@ -19,7 +17,7 @@ from ...values.zsets import ZSetValue
 from .bounds import weight_of
 from .ranges import store_scores
 
-Combine: TypeAlias = Callable[[float, float], float]
+type Combine = Callable[[float, float], float]
 
 
 def _sum(one: float, other: float) -> float:

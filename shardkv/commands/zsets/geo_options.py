@@ -1,7 +1,5 @@
 """Parses the arguments of a geospatial search: centre, shape, count, order and reply fields."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 
@@ -10,6 +8,7 @@ from ...declaration.grammar import Arg, block, double, flag, integer, key, maybe
 from ...errors import NotAFloat, ReplyError, SyntaxFault
 from ...resp.numbers import parse_float, parse_int
 from ...state.context import Context
+from ...utf8 import to_text
 from ...values.geo import Circle, Rectangle, Shape
 from ...values.geohash import LATITUDES, LONGITUDES, Point, decode
 from ...values.zsets import ZSetValue
@@ -175,7 +174,7 @@ class GeoSearch:
 
     def validate(self, ctx: Context, *, shaped: bool) -> None:
         """Check that the options are compatible. Raises ReplyError."""
-        name = ctx.words[0].decode("utf-8", "surrogateescape")
+        name = to_text(ctx.words[0])
         if self.target is not None and (self.with_distance or self.with_hash or self.with_point):
             which = "GEOSEARCHSTORE" if shaped else "STORE option in GEORADIUS"
             raise ReplyError(f"ERR {which} is not compatible with WITHDIST, WITHHASH and WITHCOORD options")

@@ -3,11 +3,9 @@
 They are replicated as ZREM and ZADD, which replicas of every version understand.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from ...declaration.flags import Flags, KeyUse
 from ...declaration.grammar import block, flag, integer, key, maybe, one_of, value
@@ -26,7 +24,7 @@ from .pops import end_of_set
 from .zsets import removed
 
 #: Chooses the entries to move, from the source and the destination.
-Choose: TypeAlias = Callable[[ZSetValue, ZSetValue | None], list[Entry]]
+type Choose = Callable[[ZSetValue, ZSetValue | None], list[Entry]]
 
 _KEYS: Final = (key("source", TAKE), key("destination", KeyUse.RW | KeyUse.UPDATE))
 _WRITES: Final = Flags.WRITE | Flags.DENYOOM

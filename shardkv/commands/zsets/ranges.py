@@ -1,10 +1,8 @@
 """Sorted set range commands: by rank, by score and lexicographic."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from ...declaration.flags import READ, Doc, Flags, KeyUse
 from ...declaration.grammar import block, double, flag, integer, key, maybe, one_of, value
@@ -17,7 +15,7 @@ from ...values.zsets import Entry, ZSetValue
 from .bounds import LexRange, RankRange, ScoreRange, lex_range, score_range
 from .zsets import REMOVE, removed
 
-Range: TypeAlias = RankRange | ScoreRange | LexRange
+type Range = RankRange | ScoreRange | LexRange
 
 _SPAN: Final = "O(log(N)+M) for N members of which M are returned"
 _LIMIT: Final = maybe(block("limit", integer("offset"), integer("count"), token="LIMIT"))

@@ -1,13 +1,11 @@
 """Options for snapshots, the AOF and the data directory."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
+from ...utf8 import to_bytes
 from ..kinds import INT_MAX, INT_MIN, LONG_MAX, Choice, Flag, FlagOrWord, Folder, Integer, Memory, Text
 from ..listkinds import SaveRules, ShutdownWords
-from ..quoting import to_bytes
 from ..schema import EQUAL, IMMUTABLE, OWN, PROTECTED, Option, Table
 
 _NAME_MAX: Final = 255
@@ -73,7 +71,9 @@ class Snapshots(Table, title="snapshotting"):
     shutdown_on_sigterm = Option(
         ShutdownWords(),
         ("default",),
-        "The SHUTDOWN options used on SIGTERM. failover: a primary of a cluster first lets a replica take over.",
+        "The SHUTDOWN options used on SIGTERM. failover: a primary of a cluster first lets a replica take over. Unless "
+        "it is given, it is failover in a cluster, except on a cache.",
+        derivable=True,
     )
     shutdown_timeout = Option(
         Integer(0),
@@ -90,8 +90,10 @@ class Durability(Table, title="durability"):
         Choice("local", "quorum"),
         "local",
         "When a write is acknowledged: once this node has it, or (quorum) once it would survive the failure or "
-        "isolation of a node. quorum needs cluster mode and must be set on all nodes.",
+        "isolation of a node. quorum needs cluster mode, and all nodes must have it. Unless it is given, it is quorum "
+        "in a cluster with a list of voters.",
         scope=EQUAL,
+        derivable=True,
     )
 
 
@@ -99,7 +101,12 @@ class AppendOnly(Table, title="append only file"):
     """The append only file (AOF)."""
 
     appendonly = Option(
-        Flag(), False, "Whether writes are logged to the append only file (AOF).", scope=OWN, awaits_data=True
+        Flag(),
+        False,
+        "Whether writes are logged to the append only file (AOF). Unless it is given, it is yes, except on a cache.",
+        scope=OWN,
+        awaits_data=True,
+        derivable=True,
     )
     appendfilename = Option(
         Text(kept=True),
@@ -118,7 +125,9 @@ class AppendOnly(Table, title="append only file"):
     appendfsync = Option(
         Choice("everysec", "always", "no"),
         "everysec",
-        "When the AOF is fsynced: every second, before each reply, or when the kernel decides.",
+        "When the AOF is fsynced: every second, before each reply, or when the kernel decides. Unless it is given, it "
+        "is always on a primary with an AOF.",
+        derivable=True,
     )
     no_appendfsync_on_rewrite = Option(Flag(), False, "Whether to skip AOF fsyncs during a background save or rewrite.")
     auto_aof_rewrite_percentage = Option(
@@ -126,7 +135,13 @@ class AppendOnly(Table, title="append only file"):
         100,
         "Rewrite the AOF when it has grown by this percentage since the last rewrite. 0: never.",
     )
-    auto_aof_rewrite_min_size = Option(Memory(0, LONG_MAX), 64 * 2**20, "Minimum AOF size for an automatic rewrite.")
+    auto_aof_rewrite_min_size = Option(
+        Memory(0, LONG_MAX),
+        64 * 2**20,
+        "Minimum AOF size for an automatic rewrite. Unless it is given, it is at most an eighth of the disk's free "
+        "space at the node's start.",
+        derivable=True,
+    )
     aof_load_truncated = Option(Flag(), True, "Whether a truncated AOF is loaded up to its last complete command.")
     aof_load_corrupt_tail_max_size = Option(
         Integer(0, LONG_MAX),
@@ -144,13 +159,21 @@ class AppendOnly(Table, title="append only file"):
     preload_file = Option(
         Text(),
         "",
-        "A file to load at start-up instead of the node's own data: aof:MANIFEST, aof:FILE or rdb:FILE. Remove it "
-        "after a restore, or the next start restores again.",
+        "A file to load at start-up instead of the node's own data: aof:MANIFEST, aof:FILE or rdb:FILE. Once the "
+        "node has saved these data, later starts load its own files.",
         mutable=IMMUTABLE,
         check=_preload_format,
     )
     aof_use_rdb_preamble = Option(Flag(), True, "Whether a rewritten AOF starts with an RDB snapshot.")
-    aof_timestamp_enabled = Option(Flag(), False, "Whether the AOF includes timestamps.")
+    aof_timestamp_enabled = Option(
+        Flag(), False, "Whether the AOF includes timestamps. The node then also keeps a history of its earlier AOFs."
+    )
+    aof_history_ttl = Option(
+        Integer(0),
+        86400,
+        "For how many seconds a node with aof-timestamp-enabled keeps an AOF that a rewrite or a full sync has "
+        "replaced, while the disk has room. 0: it keeps none.",
+    )
     aof_rewrite_incremental_fsync = Option(
         Flag(), True, "Whether an AOF rewrite is fsynced incrementally as it is written."
     )

@@ -1,7 +1,5 @@
 """Replication and cluster options."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 
@@ -54,7 +52,8 @@ class Replication(Table, title="replication"):
     replica_serve_stale_data = Option(
         Flag(),
         True,
-        "Whether a replica serves requests while its link to the primary is down.",
+        "Whether a replica serves requests while its link to the primary is down. Unless `yes` is given, a standalone "
+        "replica without keys refuses reads until its first sync.",
         aliases=("slave-serve-stale-data",),
     )
     replica_read_only = Option(Flag(), True, "Whether a replica refuses writes.", aliases=("slave-read-only",))
@@ -68,7 +67,7 @@ class Replication(Table, title="replication"):
     replica_priority = Option(
         Integer(0),
         100,
-        "Priority for promotion by Sentinel; the lowest wins. 0: never promote. Without effect in a cluster.",
+        "Priority for promotion by Sentinel; the lowest wins. 0: never promote, also in a cluster.",
         scope=OWN,
         aliases=("slave-priority",),
     )
@@ -362,8 +361,9 @@ class Cluster(Table, title="cluster"):
     cluster_replaced_data_ttl = Option(
         Integer(0),
         86400,
-        "For how many seconds a node keeps its AOF or snapshot in replaced-data, after CLUSTER RESET, or after a "
-        "full sync has replaced data of which its primary may lack some. 0: it keeps none.",
+        "For how many seconds a node keeps its AOF or snapshot in replaced-data: after CLUSTER RESET, after a full "
+        "sync has replaced data of which its primary may lack some, and after it has overwritten a file that it had "
+        "not loaded. It also applies outside a cluster. 0: it keeps none.",
     )
     cluster_replicas = Option(
         Integer(0),

@@ -3,8 +3,6 @@
 What this node cannot use, such as the option of a module that it lacks, is logged, and still stored and passed on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -24,12 +22,12 @@ from ...cluster.shared.shared_config import (
 from ...commands.cluster.cluster import cluster_port
 from ...commands.server.config import set_options
 from ...config import Config
-from ...config.quoting import to_bytes, to_text
 from ...declaration.flags import Flags
 from ...declaration.spec import make_command
 from ...errors import Loading, ReplyError
 from ...state.clients.access_control import Access
 from ...state.context import Context
+from ...utf8 import to_bytes, to_text
 
 Log = Callable[[str, str], None]
 
@@ -61,6 +59,7 @@ def start_with_users(access: Access, config: Config, entries: Entries, log: Log)
     own = {user.name: user.shown() for user in access.users if user.name != DEFAULT or config.aclfile or config.user}
     access.users.in_files = set(own)
     _adopt_users(access, entries, log)
+    access.keep_given_password()
     for name, rules in own.items():
         user = access.users.get(name)
         if user is None or user.shown() != rules:
@@ -70,7 +69,7 @@ def start_with_users(access: Access, config: Config, entries: Entries, log: Log)
                 f"This node's {what} of the user {to_text(name)!r} is not in force: the cluster's overrides it",
             )
     default = access.users.default
-    if config.requirepass and (default.needs_no_password or not default.accepts(config.requirepass)):
+    if config.requirepass and not default.accepts(config.requirepass):
         origin = "the cluster" if DEFAULT.decode() in values_of(entries, Kind.USER) else "aclfile or a user line"
         log("warning", f"requirepass is not in force: {origin} defines the user 'default'")
 
@@ -96,6 +95,8 @@ def _merge(ctx: Context, packed: bytes) -> list[bytes]:
     shared, log = cluster_port(ctx).shared, ctx.world.log
     if ctx.session.user is not None and ctx.config.cluster_auth_secret and not shared.needs_user:
         raise ReplyError("NOPERM Only the nodes of the cluster may send this command")
+    if len(cluster_port(ctx).view.nodes) == 1:  # The request was under way when this node was reset.
+        raise ReplyError("ERR This node belongs to no cluster")
     try:
         theirs = unpack(packed)
     except ValueError as fault:

@@ -1,8 +1,6 @@
 """Describes the state of an engine's data and replicas for the cluster machine."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from ...cluster.events import Progress
 from .migration.slot_state_stream import SlotStateStream
@@ -10,6 +8,9 @@ from .migration.slot_state_stream import SlotStateStream
 if TYPE_CHECKING:
     from ...cluster.machine import ClusterMachine
     from ..engine import Engine
+
+#: A healthy disk can take this long for a sync, however short the node timeout is.
+_LEAST_STALL_SECONDS: Final = 1.0
 
 
 class ReplicatedData:
@@ -20,6 +21,8 @@ class ReplicatedData:
         self._slot_states = SlotStateStream(engine, machine)
         self.write_slot_state = self._slot_states.write
         self.is_starting = True  #: The node has not loaded its files yet.
+        self._wait: tuple[int, float] | None = None  #: while writes wait for the disk: its last period, and since when
+        self._was_stalled = False
 
     @property
     def offset(self) -> int:
@@ -40,13 +43,14 @@ class ReplicatedData:
             linked=replication.linked,
             loading=loading,
             copy_id="" if loading else replication.copy_id,
+            earlier_copies=replication.earlier_copies,
             copies=replication.downstream.copies(),
             awaited=replication.quorum_acks.order.serial,
             transferring=bool(engine.sharding.migrating_keys) or is_pausing,
             position=slot_states.position(loading=loading),
             replicated=slot_states.replicated,
             replicated_offset=slot_states.replicated_offset,  # Reading ``replicated`` has brought it up to date.
-            disk_fault=engine.readiness.disk_fault is not None,
+            disk_fault=engine.readiness.disk_fault is not None or self._is_disk_stalled(),
             full_syncs=sum(bool(each.follows) and each.copy is None for each in replication.primary.replicas.values()),
             slot_state=engine.sharding.slot_state,
             is_discarded=replication.is_replacing,
@@ -54,3 +58,19 @@ class ReplicatedData:
             has_last_write=bool(replication.history.written),
             is_resync_ordered=replication.is_resync_ordered,
         )
+
+    def _is_disk_stalled(self) -> bool:
+        """Whether writes have waited for one sync for the node timeout. The node still answers its peers meanwhile."""
+        engine = self._engine
+        synced = engine.replication.propagation.synced
+        if not synced.is_behind:
+            self._wait = None
+            return False
+        now = engine.time.stopwatch()
+        if self._wait is None or self._wait[0] != synced.safe:
+            self._wait, self._was_stalled = (synced.safe, now), False
+        limit = max(_LEAST_STALL_SECONDS, engine.config.cluster_node_timeout / 1000)
+        if not self._was_stalled and now - self._wait[1] > limit:
+            self._was_stalled = True
+            engine.world.log("warning", "A sync of the AOF has taken longer than cluster-node-timeout.")
+        return self._was_stalled

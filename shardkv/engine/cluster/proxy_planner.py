@@ -1,14 +1,10 @@
 """Chooses the plan by which ``cluster-proxy`` forwards a request or a transaction."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from operator import itemgetter
 from typing import TYPE_CHECKING
 
 from ...cluster.proxy import plans
-from ...cluster.proxy.division import Division, divide, divided
-from ...cluster.proxy.earlier_releases import Move, move, split_transaction
+from ...cluster.proxy.division import divide, divided
 from ...cluster.proxy.remote_requests import Plan
 from ...cluster.proxy.reports import each_shard, info_of_all
 from ...cluster.proxy.scan import scan
@@ -18,18 +14,19 @@ from ...commands.hashes.importing import as_script
 from ...commands.keys.blocking import deadline_of
 from ...commands.keys.scan import options_of, parse_cursor
 from ...commands.server.info.info import render
-from ...config.quoting import to_bytes, to_text
 from ...declaration.flags import Flags
 from ...declaration.reach import Reach
 from ...declaration.spec import Command
-from ...errors import ReplyError, SyntaxFault
+from ...errors import ReplyError
 from ...keyspace.slots import key_slot
-from ...resp.encoder import NULL2, NULL3, NULL_ARRAY2
+from ...resp.encoder import NULL3, NULL_ARRAY2
 from ...state.context import Context
 from ...state.modules.shards import write_to_shards
 from ...state.session import Session
 from ...state.sharding.ways import Way
+from ...utf8 import to_bytes, to_text
 from .blessed_scan import scan_blessed
+from .seen_keys import seen_keys, seen_page, seen_random_key
 
 if TYPE_CHECKING:
     from ...cluster.topology.nodes import NodeId
@@ -113,7 +110,7 @@ class Planner:
         if name == "scan":
             cursor = parse_cursor(words[1])
             pattern, count, kind = options_of(words)
-            return scan(
+            plan = scan(
                 words,
                 views,
                 cursor=cursor,
@@ -122,14 +119,15 @@ class Planner:
                 kind=None if kind is None else kind.encode("latin-1"),
                 nothing=kind is not None and not self._ctx.modules.has_type(kind),
             )
+            return seen_page(session, plan)
         if name == "bless|scan":
-            return scan_blessed(words, views)
+            return seen_page(session, scan_blessed(words, views))
         if name == "dbsize":
             return plans.count_all(words, views)
         if name == "keys":
-            return plans.keys(words, views)
+            return seen_keys(session, plans.keys(words, views))
         if name == "randomkey":
-            return plans.random_key(words, views, self._ctx.rng)
+            return seen_random_key(session, lambda: plans.random_key(words, views, self._ctx.rng))
         if command.reach is Reach.KNOWN_SCRIPTS:
             return plans.known_scripts(words, views)
         if command.reach in (Reach.SCRIPT_CACHE, Reach.OPTIONS) and self._ctx.sharding.spanning:
@@ -150,31 +148,12 @@ class Planner:
         timeout = Timeout(command.name, words, self._ctx.time.stopwatch)
         return first_of(command.name.removeprefix("b").upper().encode(), keys, timeout, _nothing(session))
 
-    def move(self, session: Session, command: Command, words: list[bytes]) -> Plan | None:
-        """The plan for a move of one element across slots, if a shard runs a version before 0.4.0."""
-        name = command.name
-        if name not in ("lmove", "blmove", "rpoplpush", "brpoplpush") or not self._ctx.config.cluster_proxy_cross_slot:
-            return None
-        ends = [word.upper() for word in words[3:5]] if "lmove" in name else [b"RIGHT", b"LEFT"]
-        if not {*ends} <= {b"LEFT", b"RIGHT"}:
-            raise SyntaxFault
-        blocks = bool(command.flags & Flags.BLOCKING)
-        if blocks:
-            deadline_of(self._ctx, words[-1])
-        source, target = words[1:3]
-        left, to_left = (end == b"LEFT" for end in ends)
-        request = Move(source, key_slot(source), left, target, key_slot(target), to_left)
-        # BLMOVE answers a null array when its time is up, and LMOVE a null.
-        nothing = NULL3 if session.resp3 else NULL_ARRAY2 if blocks else NULL2
-        return move(request, Timeout(name, words, self._ctx.time.stopwatch), nothing)
-
     # ---- a transaction
 
     def transaction(
         self, session: Session, queue: list[tuple[Command, list[bytes]]], watched: list[NodeId]
     ) -> Plan | None:
-        """The plan for EXEC. It is forwarded whole if its keys have one slot and only that slot's owner has watches.
-        With ``cluster-proxy-cross-slot`` any other gets here only if a shard is older than 0.4.0, and is split."""
+        """The plan for EXEC. It is forwarded whole if its keys have one slot and only that slot's owner has watches."""
         slots = {key_slot(words[position]) for command, words in queue for position in command.key_positions(words)}
         requests = [self._self_contained(command, words) for command, words in queue]
         if len(slots) <= 1 and not session.watching:
@@ -183,17 +162,7 @@ class Planner:
             owner = self.view().owner_of(next(iter(slots))) if slots else None
             if len(watched) == 1 and (owner is None or owner.id == watched[0]):
                 return watched_transaction(requests, watched[0], _nothing(session))
-        if not self._ctx.config.cluster_proxy_cross_slot:
-            return None
-        parts: list[Division] = []
-        last = min(slots, default=0)
-        for command, words in queue:  # a keyless command follows the previous one
-            division = self._division(command, words, last)
-            if division is None:
-                return None
-            parts.append(division)
-            last = division.parts[-1][0]
-        return split_transaction(parts, watched, _nothing(session))
+        return None
 
     @staticmethod
     def unfit(session: Session, queue: list[tuple[Command, list[bytes]]]) -> ReplyError | None:
@@ -210,18 +179,6 @@ class Planner:
         if command.name in ("evalsha", "evalsha_ro") and self._ctx.scripts.knows(words[1]):
             return [command.name.replace("sha", "").encode(), self._ctx.scripts.body(words[1]), *words[2:]]
         return words
-
-    @staticmethod
-    def _division(command: Command, words: list[bytes], last: int) -> Division | None:
-        """Split a queued request by slot. A keyless one gets the slot ``last``."""
-        slots = {key_slot(words[position]) for position in command.key_positions(words)}
-        if len(slots) > 1:
-            return (
-                divide(command, words)
-                if command.reach is Reach.EACH_KEY and len(words) % command.step == 1 % command.step
-                else None
-            )
-        return Division([(slots.pop() if slots else last, words)], itemgetter(0))
 
 
 def _nothing(session: Session) -> bytes:

@@ -5,8 +5,6 @@ Some clients are redirected as usual. Those that sent READONLY, ASKING or CLIENT
 owner of the keys, and the scripts and SORT of a restricted user, which need ACL checks that only this node can make.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Sequence
 from functools import partial
@@ -30,7 +28,15 @@ from ...state.mode import Mode
 from ...state.ports import ForwarderPort, Peers
 from ...state.scripting.running import Journal
 from ...state.session import Blocked, Session
-from ...state.sharding.ways import Queued, Way, is_excluded, is_forwarded_as_is, slots_of, uses_patterns, way_of
+from ...state.sharding.ways import (
+    Queued,
+    Way,
+    first_out_of_order,
+    is_excluded,
+    is_forwarded_as_is,
+    slots_of,
+    uses_patterns,
+)
 from ..gate_checks import in_subscriber_mode, not_from_replicas, not_monitoring, not_paused, queued
 from .proxy_planner import Planner
 from .scans import OWN_KEYS, UNDECIDED
@@ -134,8 +140,7 @@ class Proxying:
             case Way.SUBSCRIBE:
                 return self._spanning.listen(session, command, words)
             case Way.TRANSACTION:
-                fall_back = partial(self._forward_instead, session, command, words, refusal)
-                return self._spanning.transact(session, command, words, [(command, words)], fall_back)
+                return self._spanning.transact(session, command, words, [(command, words)])
         plan = self._planner.request(way, session, command, words, partial(self._watches, session))
         if plan is None:
             return refusal
@@ -145,31 +150,8 @@ class Proxying:
     def take_over(self, session: Session, command: Command, words: list[bytes], journal: Journal) -> Any:
         """Run a script again as a transaction, inside the command that has begun it. Raises ReplyError."""
         called = filter(None, (self._ctx.commands.look_up(its_words) for its_words, _ in journal))
-        if not any(map(has_effects, called)):
-            return self._take(Way.TRANSACTION, session, command, words, None)
-        fall_back = partial(self._forward_instead, session, command, words, None)
-        return self._spanning.transact(session, command, words, [(command, words)], fall_back, journal=journal)
-
-    def _forward_instead(
-        self, session: Session, command: Command, words: list[bytes], refusal: ReplyError | None, done: Done
-    ) -> None:
-        """A shard runs a version before 0.4.0: treat a request as that version does."""
-        ctx, plan = self._ctx, None
-        limited = session.user is not None and not session.user.unrestricted
-        way = way_of(ctx.sharding, ctx.scripts.store, session, command, words, served=False, spanning=False)
-        try:
-            if command.reach is Reach.DATABASES:
-                refusal = ReplyError("ERR SWAPDB is not allowed in cluster mode")
-            elif way is Way.REDIRECT:
-                plan = self._planner.move(session, command, words)
-            elif not (limited and command.checks_permissions):
-                plan = self._planner.request(way, session, command, words, partial(self._watches, session))
-        except ReplyError as error:
-            refusal = error
-        if plan is None:
-            done(ctx.statistics.stats.count_if_error(encode(refusal or _CROSS_SLOT, session.resp3)))
-        else:
-            self.forwarder.carry(session, plan, done)
+        begun = journal if any(map(has_effects, called)) else None
+        return self._spanning.transact(session, command, words, [(command, words)], journal=begun)
 
     def _wait(self, session: Session, command: Command, words: list[bytes]) -> Any:
         """WAIT and WAITAOF. None: the client has written only here."""
@@ -311,7 +293,7 @@ class Proxying:
         if sum(not served[slot] for slot, _ in groupby(slots)) < _TOGETHER_FROM:
             return 0
 
-        def fall_back(done: Done) -> None:
+        def send_one_by_one(done: Done) -> None:
             piped = [Piped(place, words, _repeatable(command)) for place, (command, words) in enumerate(queue)]
             done = partial(self._spanning.after_effects, slots, done)
             self.forwarder.carry(session, one_by_one(zip(slots, piped, strict=True)), done)
@@ -319,7 +301,7 @@ class Proxying:
         for (command, _), slot in zip(queue[1:], slots[1:], strict=True):
             if not served[slot]:
                 self._count(command)
-        self._spanning.transact(session, *queue[0], queue, fall_back)
+        self._spanning.transact(session, *queue[0], queue, if_refused=send_one_by_one)
         return len(queue)
 
     def finish_run(
@@ -416,19 +398,13 @@ class Proxying:
         for each, its_words in queue:
             if is_excluded(each, its_words):
                 return ReplyError(f"ERR '{each.word}' cannot be part of a transaction across shards")
+        if (early := first_out_of_order(queue)) is not None:
+            return ReplyError(f"ERR '{early.word}' would run last in a transaction across shards; send it before MULTI")
         watches: list[Watch] = [(key, db, self._planner.view().myself, session.id) for db, key in session.watching]
         for node, places in self.forwarder.watching.get(session, {}).items():
             watches += [(key, db, node, self.forwarder.remembers(session, node)) for db, key in places]
-
-        def fall_back(done: Done) -> None:
-            plan = self._plan_of_exec(session, queue)
-            if isinstance(plan, ReplyError):
-                done(encode(plan, session.resp3))
-            else:
-                self.forwarder.carry(session, plan, done)
-
         session.queue = None
-        return self._spanning.transact(session, command, words, queue, fall_back, is_exec=True, watches=watches)
+        return self._spanning.transact(session, command, words, queue, is_exec=True, watches=watches)
 
     def _watches(self, session: Session, node: NodeId, key: bytes) -> None:
         self.forwarder.watching.setdefault(session, {}).setdefault(node, []).append((session.db.index, key))

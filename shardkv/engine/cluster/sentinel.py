@@ -9,15 +9,12 @@ Clients follow a failover in different ways. Some ask again when their connectio
 ``+switch-master`` (Jedis, go-redis), and some ask again on other events (node-redis, Lettuce).
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
 from ...cluster.clients.routing import client_port
 from ...cluster.settings import Endpoint
 from ...cluster.topology.nodes import FAILING, UNKNOWN_YET, Node
-from ...config.quoting import to_bytes, to_text
 from ...declaration.flags import Flags
 from ...declaration.spec import make_command
 from ...errors import ReplyError
@@ -26,6 +23,7 @@ from ...resp.replies import NullArray
 from ...state.context import Context
 from ...state.late_modules import front, orders
 from ...state.session import Session
+from ...utf8 import to_bytes, to_text
 
 if TYPE_CHECKING:
     from ...cluster.topology.view import ClusterView

@@ -5,8 +5,6 @@ on what it hears. Nothing is sent for which nobody listens. If it may have misse
 a migration, its clients drop their caches. The reply to a write waits for what the write has caused (``catch_up``).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from itertools import product
@@ -300,5 +298,5 @@ class ShardEvents:
 
     def _deliver(self, sessions: Iterable[Session], items: Sequence[bytes]) -> None:
         for session in sessions:
-            if not session.knows_cluster and session.hears_all_shards:
+            if not session.knows_cluster and session.hears_all_shards and session.may_hear(items[-2], items[-1]):
                 self._messages.push(session, encode(Push(items), session.resp3))

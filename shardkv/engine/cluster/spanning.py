@@ -1,9 +1,7 @@
 """``cluster-proxy-cross-slot``: the requests that need more than forwarding for a node to behave like one server."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from ...cluster.proxy import plans
 from ...cluster.proxy.division import join_array
@@ -31,8 +29,7 @@ if TYPE_CHECKING:
     from ...state.session import Session
 
 Done = Callable[[bytes | None], None]
-Block: TypeAlias = "Callable[[Session, Command, Words, Sequence[Queued]], Done]"
-T = TypeVar("T")
+type Block = Callable[[Session, Command, Words, Sequence[Queued]], Done]
 _NOT_BUSY: Final = encode_error("NOTBUSY No scripts in execution right now.")
 _MARK: Final = (b"_TXN", make_packer()(Mark()))
 
@@ -54,23 +51,22 @@ class Spanning:
         command: Command,
         words: Words,
         queue: Sequence[Queued],
-        fall_back: Callable[[Done], None],
         *,
+        if_refused: Callable[[Done], None] | None = None,
         is_exec: bool = False,
         watches: Sequence[Watch] = (),
         journal: Journal | None = None,
     ) -> Any:
-        """Run one command, a pipeline or an EXEC as a transaction. ``fall_back`` takes over if a shard runs a release
-        without transactions, or refuses a pipeline. ``journal`` has the calls of a script that has begun to write.
-        Raises ReplyError."""
+        """Run one command, a pipeline or an EXEC as a transaction. ``if_refused`` takes over if a shard refuses a
+        pipeline. ``journal`` has the calls of a script that has begun to write. Raises ReplyError."""
         request, reply_sources = request_of(self._ctx, session, queue, list(watches) if is_exec else None)
         reply_to_client = self._block(session, command, words, queue if is_exec else ())
         is_pipeline = not is_exec and len(queue) > 1
 
         def on_outcome(outcome: Outcome) -> None:
             refused = outcome.kind == End.DONE and outcome.replies is None
-            if outcome.kind == End.OUTDATED or (is_pipeline and refused and not outcome.written):
-                fall_back(reply_to_client)
+            if if_refused is not None and refused and not outcome.written:
+                if_refused(reply_to_client)
                 return
             if is_exec and not session.closed:
                 self._ctx.clients.transactions.end(session)
@@ -117,7 +113,7 @@ class Spanning:
 
     # ---- client-side caching and keyspace events
 
-    def after_effects(self, slots: Collection[int], then: Callable[[T], None], result: T) -> None:
+    def after_effects[T](self, slots: Collection[int], then: Callable[[T], None], result: T) -> None:
         """Pass on the result of a write to these slots once its invalidations and events have reached their clients.
         They come by other connections than the reply."""
         shard_events = self._machine.shard_events
@@ -192,7 +188,7 @@ class Spanning:
         return NO_REPLY
 
     def wait_plan(self, session: Session, words: Words, refusal: ReplyError) -> Plan:
-        """WAIT and WAITAOF on the shards that a client has written to. ``refusal`` is for a version before 0.4.0."""
+        """WAIT and WAITAOF on the shards that a client has written to. ``refusal`` is the reply if one refuses."""
         assert self._ctx.sharding.cluster is not None
         view = self._ctx.sharding.cluster.view
         slots = {view.owners[slot]: slot for slot in session.written_to.values()}

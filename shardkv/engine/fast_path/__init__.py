@@ -1,13 +1,10 @@
 """The compiled data plane. It answers common requests itself and calls the Python commands for the rest."""
 
-from __future__ import annotations
-
 from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
 from ...extensions import is_compiled
-from ...moved import keep_old_paths
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -49,10 +46,6 @@ HANDLERS: Final = (
     "built_in.bloom",
     "built_in.json",
     "built_in.timeseries",
-)
-# These modules had other paths before 0.8.0.
-keep_old_paths(
-    __name__, "handlers", {name: name for name in (*HANDLERS, "elements", "streams", "streams.entries", "built_in")}
 )
 
 

@@ -40,15 +40,14 @@ from ...commands import TABLE
 from ...state.batch_time import BatchTime
 from ...state.clients.limits import REQUEST_BYTES, WORD_BYTES
 from ...state.context import Context
-from ...state.upgrades import outdated_replica
 from ...state.mode import Mode
+from ...state.replication.synced_writes import SyncedWrites
 from ...state.session import Blocked, Session
 from ...declaration.flags import Flags
 from ...declaration.rights import patterns_for
 from ...declaration.spec import CommandStats
 from ...errors import ReplyError
 from ...observation.durations import DIGITS, FINE, FINE_SCALE, LONGEST
-from ...persist.aof.synced import SyncedWrites
 from ...pubsub.channels import Channels
 from ...pubsub.tracking import KEY_BYTES, TWO_READERS, InvalidationTable, Tracking
 from ...replication.stream import GETACK
@@ -155,13 +154,6 @@ cdef inline int run_handler(FastPath fast_path, CommandEntry cmd, Request *reque
     if outcome > 0 and cmd.tracked and field_get(fast_path.session, SESSION.tracking) != Py_None:
         remember_read(fast_path, cmd, request)
     return outcome
-
-
-cdef inline bint creates_for_outdated_replica(FastPath fast_path, CommandEntry cmd, Request *request) except -1:
-    """Whether the request would create a module's key that a replica cannot load. The Python command refuses that."""
-    if request.value != NULL or not cmd.writes or not fast_path.sinks or not cmd.command.module:
-        return False
-    return outdated_replica(fast_path.context) is not None
 
 
 cdef const char *STAMPS_PAUSED = PyByteArray_AS_STRING(<PyObject *>READ_STAMPS_PAUSED)
@@ -590,8 +582,6 @@ cdef class FastPath(Keyspace):
         if (reported and (cmd.event is None or self.reports_details)) or is_locked(self, request):
             return FALLBACK
         if not (self.locate(request) if cmd.reads_entries else self.find(request)):
-            return FALLBACK
-        if creates_for_outdated_replica(self, cmd, request):
             return FALLBACK
         if not (run_reported(self, cmd, request) if reported else run_handler(self, cmd, request)):
             return FALLBACK

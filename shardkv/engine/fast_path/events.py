@@ -5,8 +5,6 @@ one that the handler has set (``next_event``), then ``del`` if the key is gone. 
 commands while a key concerns other clients.
 """
 
-from __future__ import annotations
-
 from typing import Final, Literal
 
 _COMMANDS: Final = {
@@ -14,9 +12,10 @@ _COMMANDS: Final = {
     "del": "del unlink delex",
     "expire": "expire pexpire pexpireat",
     "hdel": "hdel",
+    "hexpire": "hexpire hpexpire hexpireat hpexpireat hgetex",
     "hincrby": "hincrby",
     "hincrbyfloat": "hincrbyfloat",
-    "hset": "hset hmset hsetnx",
+    "hset": "hset hmset hsetnx hsetex",
     "incrby": "incr decr incrby decrby",
     "incrbyfloat": "incrbyfloat",
     "lpop": "lpop",
@@ -24,7 +23,7 @@ _COMMANDS: Final = {
     "lrem": "lrem",
     "lset": "lset",
     "persist": "persist",
-    "pfadd": "pfadd",
+    "pfadd": "pfadd pfmerge",
     "restore": "restore",
     "rpop": "rpop",
     "rpush": "rpush",

@@ -17,7 +17,7 @@ from .borrowed cimport PyBytes_CheckExact, PyList_CheckExact, Py_None
 
 from ...keyspace.blessings import Blessings
 from ...keyspace.database import Database
-from ...keyspace.key_usage import Modification, Recency
+from ...keyspace.key_usage import ORIGIN, SHIFT, Frequency, Modification
 from ...keyspace.lazy_free import SMALL
 from ...keyspace.slot_tables import NO_SLOTS, UNMAPPED_MOST
 from ...keyspace.table.compact_pure import STAMP_MAX
@@ -49,6 +49,8 @@ cdef BytearrayField OCCUPIED = bytearray_field(Database, b"_occupied", b"bytearr
 cdef ObjectField BLESSED = object_field(Database, b"blessed", b"Blessings")
 cdef DictField BY_SLOT = dict_field(Blessings, b"by_slot", b"dict[int, set[bytes]]")
 cdef PyObject *UNALLOCATED = <PyObject *>NO_SLOTS
+cdef long long STAMP_ORIGIN = ORIGIN, STAMP_SHIFT = SHIFT, LATEST_STAMP = STAMP_MAX
+cdef object FREQUENCY = Frequency, MODIFICATION = Modification
 cdef Py_ssize_t SMALL_COLLECTION = SMALL, FEW_SLOTS = UNMAPPED_MOST
 
 
@@ -127,11 +129,12 @@ cdef class Keyspace(Output):
         self.now = field_int(db, NOW)
         self.filled = field_int(db, FILLED)
         self.usage = field_get(db, USAGE)
-        self.stamps_only_writes = self.usage != Py_None and type(<object>self.usage) is Modification
+        self.stamps_only_writes = self.usage != Py_None and type(<object>self.usage) is MODIFICATION
         if self.usage == Py_None:
             self.usage = NULL
-        elif isinstance(<object>self.usage, Recency) and not (<object>self.usage).stale:
-            self.recent_stamp = max(1, min((<object>self.usage).fresh(), STAMP_MAX))
+        elif type(<object>self.usage) is not FREQUENCY and not (<object>self.usage).stale:
+            self.recent_stamp = STAMP_ORIGIN + (<long long>(<object>self.usage).clock.now >> STAMP_SHIFT)
+            self.recent_stamp = max(1, min(self.recent_stamp, LATEST_STAMP))
         else:
             self.recent_stamp = 0
         return True

@@ -18,19 +18,20 @@ from ...cluster.quorum.in_sync import AwaitCopies
 from ...replication.primary import Phase, Replica
 from ...replication.stream import GETACK
 from ...state.replication import key_scopes, pace, recent_writes
-from ...state.replication.held_replies import AT_ONCE, Recipient
+from ...state.replication.held_replies import Recipient
 from ...state.replication.pace import Acked
 from ...state.replication.quorum_acks import QuorumAcks
-from ...state.replication.recent_writes import RecentWrites
+from ...state.replication.recent_writes import AT_ONCE, RecentWrites
+from ...state.replication.synced_writes import SyncedWrites
 from ...state.session import Session
 from ...state.statistics.stats import CommandStats
 from ...values.fields cimport (
     ArrayField, BoolField, DequeField, DictField, FloatField, IntField, ListField, ObjectField, StrField, array_field,
     bool_field, borrow_array, deque_field, dict_field, field_add, field_bool, field_deque, field_dict, field_float,
-    field_get, field_int, field_list, field_set_float, field_set_int, field_set_str, field_str, float_field, int_field,
-    list_field, object_field, str_field,
+    field_get, field_int, field_list, field_set_str, field_store_float, field_store_int, field_str, float_field,
+    int_field, list_field, object_field, str_field,
 )
-from .borrowed cimport Py_None
+from .borrowed cimport Py_None, Py_SIZE
 from .requests cimport Request, Turn, new_request, new_turn, parse_request
 
 include "../../values/crc32.pxi"
@@ -44,6 +45,12 @@ cdef IntField WRITTEN = int_field(QuorumAcks, b"written", b"int")
 cdef IntField RELEASED = int_field(QuorumAcks, b"released", b"int")
 cdef ListField AWAITED = list_field(QuorumAcks, b"_awaited", b"list[Acked]")
 cdef DictField BY_COPY = dict_field(QuorumAcks, b"_copies", b"dict[Copy, Acked]")
+cdef ObjectField RECENT = object_field(QuorumAcks, b"recent", b"RecentWrites")
+cdef BoolField DISK_HOLDS = bool_field(SyncedWrites, b"holds", b"bool")
+cdef BoolField DISK_IS_FAILING = bool_field(SyncedWrites, b"is_failing", b"bool")
+cdef IntField AWAITED_PERIOD = int_field(SyncedWrites, b"awaited", b"int")
+cdef IntField SAFE_PERIOD = int_field(SyncedWrites, b"safe", b"int")
+cdef ObjectField RECENT_ON_DISK = object_field(SyncedWrites, b"recent", b"RecentWrites")
 cdef ObjectField COPIES = object_field(AwaitCopies, b"copies", b"tuple[Copy, ...] | None")
 cdef FloatField UNTIL = float_field(AwaitCopies, b"until", b"float")
 cdef IntField OFFSET = int_field(Acked, b"offset", b"int")
@@ -73,7 +80,6 @@ cdef StrField LAST_COMMAND = str_field(Session, b"last_command", b"str")
 
 cdef object ONLINE = Phase.ONLINE, append = deque.append, pop_first = deque.popleft
 cdef bytes ACK = b"\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n", FACK = b"$4\r\nFACK\r\n", GETACK_REQUEST = GETACK
-cdef object NEVER = INFINITY
 cdef long long NO_WAIT = AT_ONCE
 cdef uint32_t TABLE_SIZE = recent_writes.TABLE_SIZE
 cdef double PACE = pace.PACE, SECOND_LOOK = pace.SECOND_LOOK
@@ -96,12 +102,17 @@ cdef class Scopes:
         self.subcommands = {name: Scopes(each) for name, each in command.subcommands.items()} or None
 
 
+cdef inline Py_ssize_t size_of(object queue) noexcept:
+    """Return the length of a deque."""
+    return Py_SIZE(<PyObject *>queue)
+
+
 cdef inline int pass_by(PyObject *acked, long long offset, double now) except -1:
     """Record that another copy has reached ``offset`` before this one, as ``Acked.pass_by`` does."""
     if field_int(acked, OFFSET) < offset and field_float(acked, PASSED) == INFINITY:
-        field_set_int(acked, TARGET, offset)
-        field_set_float(acked, PASSED, now)
-        field_set_float(acked, LOOK_AT, now + PACE - SECOND_LOOK)
+        field_store_int(acked, TARGET, offset)
+        field_store_float(acked, PASSED, now)
+        field_store_float(acked, LOOK_AT, now + PACE - SECOND_LOOK)
     return 0
 
 
@@ -111,10 +122,10 @@ cdef int compare_pace(PyObject *acked, dict copies, long long written) except -1
     cdef double now = field_float(acked, MOVED), passed = field_float(acked, PASSED)
     if passed != INFINITY and offset >= field_int(acked, TARGET):
         if now - passed > PACE:
-            field_set_float(acked, SLOW_AT, now)
-        field_set_float(acked, PASSED, NEVER)
-        field_set_float(acked, LOOK_AT, NEVER)
-        field_set_int(acked, LOOKS, 0)
+            field_store_float(acked, SLOW_AT, now)
+        field_store_float(acked, PASSED, INFINITY)
+        field_store_float(acked, LOOK_AT, INFINITY)
+        field_store_int(acked, LOOKS, 0)
     for other in copies.values():
         if <PyObject *>other == acked:
             continue
@@ -148,6 +159,7 @@ cdef const char *parse_bulk_number(const char *at, const char *end, long long *n
     return at if at != NULL and at - start == length + 2 else NULL
 
 
+@cython.final
 cdef class FastPathQuorum:
     """Stands in for one ``HeldReplies``. Times are monotonic seconds."""
 
@@ -160,14 +172,19 @@ cdef class FastPathQuorum:
         PyMem_Free(self.words)
 
     def __init__(self, engine, held):
-        self.acks, self.recent, self.queue = held.acks, held.acks.recent, held.queue
+        self.acks, self.synced, self.queue = held.acks, held.synced, held.queue
         self.commands = engine.commands.names
         self.waits, self.failover = engine.replication.acks._waits, engine.replication.failover
         self.calls = engine.statistics.stats.by_command["replconf"]
 
-    cdef bint holds_replies(self) except -1:
+    cdef bint holds_replies(self) noexcept:
         """Whether a new reply may have to wait."""
-        return field_bool(<PyObject *>self.acks, HOLDS) or len(self.queue)
+        if field_bool(<PyObject *>self.acks, HOLDS) or field_bool(<PyObject *>self.synced, DISK_HOLDS):
+            return True
+        return size_of(self.queue) or field_int(<PyObject *>self.synced, AWAITED_PERIOD) != NO_WAIT
+
+    cdef bint is_disk_failing(self) noexcept:
+        return field_bool(<PyObject *>self.synced, DISK_IS_FAILING)
 
     cdef long long safe_offset(self) noexcept:
         """Return the offset that all awaited copies have acknowledged, as ``QuorumAcks.safe`` does."""
@@ -187,7 +204,7 @@ cdef class FastPathQuorum:
         if made >= field_float(field_get(acks, ORDER), UNTIL) or offset > self.safe_offset():
             return False
         if offset > field_int(acks, RELEASED):
-            field_set_int(acks, RELEASED, offset)
+            field_store_int(acks, RELEASED, offset)
         return True
 
     cdef double pace_check_time(self) noexcept:
@@ -200,7 +217,7 @@ cdef class FastPathQuorum:
 
     cdef double oldest_hold(self) except? -1:
         """Return when the first of the held replies was made, or infinity if none is held."""
-        return (<tuple>self.queue[0])[1] if len(self.queue) else INFINITY
+        return (<tuple>self.queue[0])[1] if size_of(self.queue) else INFINITY
 
     # ---- the keys of requests
 
@@ -265,20 +282,20 @@ cdef class FastPathQuorum:
         """Call ``revealed_by`` from Python."""
         return self.revealed_by(requests, <char *>requests + len(requests))
 
-    cdef long long find_last_write(self, list keys) except -1:
-        """Return an offset that covers the last write to any of these keys, as ``QuorumAcks.last_write`` does."""
-        cdef PyObject *recent = <PyObject *>self.recent
+    cdef long long find_last_write(self, object writes, list keys, long long safe) except -2:
+        """Return an offset that covers the last write to any of these keys, as ``RecentWrites.last_write`` does."""
+        cdef PyObject *recent = <PyObject *>writes
         cdef array entries = <array>borrow_array(recent, TABLE)
         cdef bytes data
-        cdef long long offset, safe = self.safe_offset()
+        cdef long long offset
         if not len(entries):
-            return self.acks.last_write(keys)
+            return writes.last_write(keys, safe)
         cdef long long *table = entries.data.as_longlongs
         unparsed = field_deque(recent, UNPARSED)
-        while len(unparsed):
+        while size_of(unparsed):
             offset, data = <tuple>pop_first(unparsed)
             if offset <= safe or not self.find_keys(data, <char *>data + len(data), None, table, offset):
-                field_set_int(recent, FLOOR, offset)
+                field_store_int(recent, FLOOR, offset)
         offset = field_int(recent, FLOOR)
         for data in keys:
             offset = max(offset, table[compute_crc32(data, len(data)) % TABLE_SIZE])
@@ -288,8 +305,32 @@ cdef class FastPathQuorum:
 
     cpdef bint may_send(self, double now) except -1:
         """The compiled version of ``HeldReplies.may_send``."""
+        if size_of(self.queue) or field_int(<PyObject *>self.synced, AWAITED_PERIOD) != NO_WAIT:
+            return False
+        return self.replicas_have_all(now)
+
+    cdef bint replicas_have_all(self, double now) except -1:
         cdef PyObject *acks = <PyObject *>self.acks
-        return not len(self.queue) and (not field_bool(acks, HOLDS) or self.release(field_int(acks, WRITTEN), now))
+        cdef Py_ssize_t size = size_of(self.queue)
+        if size and <long long>(<tuple>self.queue[size - 1])[0] != NO_WAIT:
+            return False
+        return not field_bool(acks, HOLDS) or self.release(field_int(acks, WRITTEN), now)
+
+    cdef bint must_wait(self, object client, list keys, double now) except -1:
+        """``HeldReplies.awaited``, which leaves its result in ``offset`` and ``period``."""
+        cdef PyObject *synced = <PyObject *>self.synced
+        cdef long long safe = field_int(synced, SAFE_PERIOD)
+        self.offset, self.period = self.awaited_offset(client, keys, now), field_int(synced, AWAITED_PERIOD)
+        if self.period != NO_WAIT and keys is not None:
+            if not keys or self.find_last_write(<object>field_get(synced, RECENT_ON_DISK), keys, safe) <= safe:
+                self.period = NO_WAIT
+        if self.offset != NO_WAIT or self.period != NO_WAIT or field_int(<PyObject *>client, HELD):
+            return True
+        return keys is None and size_of(self.queue) and <long long>(<tuple>self.queue[0])[0] == NO_WAIT
+
+    def awaited(self, client, list keys, double now):
+        """Call ``must_wait`` from Python."""
+        return (self.offset, self.period) if self.must_wait(client, keys, now) else None
 
     cpdef long long awaited_offset(self, object client, list keys, double now) except -2:
         """The compiled version of ``HeldReplies.awaited_offset``."""
@@ -298,38 +339,40 @@ cdef class FastPathQuorum:
         if (keys is not None and not keys) or field_str(field_get(acks, ORDER), REFUSAL):
             return field_int(<PyObject *>client, AWAITS) if waits else NO_WAIT
         if keys is None or not field_bool(acks, HOLDS):
-            return NO_WAIT if not waits and self.may_send(now) else field_int(acks, WRITTEN)
-        cdef long long offset = self.find_last_write(keys)
+            return NO_WAIT if self.replicas_have_all(now) else field_int(acks, WRITTEN)
+        cdef long long offset = self.find_last_write(<object>field_get(acks, RECENT), keys, self.safe_offset())
         if waits:
             return max(offset, field_int(<PyObject *>client, AWAITS))
         return NO_WAIT if self.release(offset, now) else offset
 
-    cpdef int keep(self, object client, bytes data, long long offset, double now) except -1:
+    cpdef int keep(self, object client, bytes data, long long offset, double now, long long period=-1) except -1:
         """The compiled version of ``HeldReplies.keep``."""
-        cdef Py_ssize_t size = len(self.queue), at = size
+        cdef Py_ssize_t size = size_of(self.queue), at = size
         cdef tuple before = None
         field_add(<PyObject *>client, HELD, len(data))
-        field_set_int(<PyObject *>client, AWAITS, offset)
+        field_store_int(<PyObject *>client, AWAITS, offset)
         while at:
             before = self.queue[at - 1]
             if <long long>before[0] <= offset:
                 break
             at -= 1
-        if at and <long long>before[0] == offset and <double>before[1] == now:
+        if at and <long long>before[0] == offset and <double>before[1] == now and <long long>before[3] == period:
             (<list>before[2]).append((client, data))
         elif at == size:
-            append(self.queue, (offset, now, [(client, data)]))
+            append(self.queue, (offset, now, [(client, data)], period))
         else:
-            self.queue.insert(at, (offset, now, [(client, data)]))
+            self.queue.insert(at, (offset, now, [(client, data)], period))
         return 0
 
     cpdef tuple next_due(self):
         """Remove and return the queue's first entry if it is safe, or else return None. This is one step of
         ``HeldReplies.due``. The caller subtracts each reply from its client's ``held``."""
-        if not len(self.queue):
+        if not size_of(self.queue):
             return None
         cdef tuple first = self.queue[0]
-        return <tuple>pop_first(self.queue) if self.release(first[0], first[1]) else None
+        if <long long>first[3] > field_int(<PyObject *>self.synced, SAFE_PERIOD):
+            return None
+        return <tuple>pop_first(self.queue) if <long long>first[0] == NO_WAIT or self.release(first[0], first[1]) else None
 
     cpdef bint take_acks(self, object session, bytes data, long long now_ms, double now) except -1:
         """Record the acknowledgements in a replica's input, as ``Acknowledgements.take`` does. Return False, with
@@ -355,16 +398,15 @@ cdef class FastPathQuorum:
                 return False
         if at != end or not count:
             return False
-        heard = <object>now_ms
-        field_set_int(replica, HEARD, heard)
-        field_set_int(<PyObject *>session, LAST_SEEN, heard)
+        field_store_int(replica, HEARD, now_ms)
+        field_store_int(<PyObject *>session, LAST_SEEN, now_ms)
         if offset > field_int(replica, ACKED):
-            field_set_int(replica, ACKED, offset)
+            field_store_int(replica, ACKED, offset)
         if fsynced > field_int(replica, AOF_ACKED):
-            field_set_int(replica, AOF_ACKED, fsynced)
+            field_store_int(replica, AOF_ACKED, fsynced)
         if offset > field_int(<PyObject *>acked, OFFSET):
-            field_set_int(<PyObject *>acked, OFFSET, offset)
-            field_set_float(<PyObject *>acked, MOVED, now)
+            field_store_int(<PyObject *>acked, OFFSET, offset)
+            field_store_float(<PyObject *>acked, MOVED, now)
             compare_pace(
                 <PyObject *>acked, field_dict(<PyObject *>self.acks, BY_COPY), field_int(<PyObject *>self.acks, WRITTEN)
             )

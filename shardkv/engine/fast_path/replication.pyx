@@ -17,7 +17,6 @@ from ...declaration.spec import Command
 from ...keyspace.database import Database
 from ...persist.aof.marks import MarkWriter
 from ...persist.aof.records import Recorder
-from ...persist.aof.synced import SyncedWrites
 from ...replication.backlog import BLOCK, Backlog
 from ...replication.history import History
 from ...replication.primary import Phase, Replica
@@ -28,17 +27,22 @@ from ...state.replication.downstream import Downstream
 from ...state.replication.propagation import AOF, EVERYBODY, REPLICAS, Propagation
 from ...state.replication.quorum_acks import QuorumAcks
 from ...state.replication.recent_writes import UNPARSED_MOST, RecentWrites
+from ...state.replication.replication import Replication
+from ...state.replication.synced_writes import SyncedWrites
 from ...state.replication.upstream import Upstream
 from ...state.session import Session
 from ...values.fields cimport (
-    ArrayField, BoolField, BytearrayField, DequeField, IntField, ListField, ObjectField, OptionalListField, StrField,
-    array_field, bool_field, bytearray_field, deque_field, field, field_add, field_array_size, field_bool,
-    field_bytearray, field_deque, field_get, field_int, field_int_object, field_list, field_list_size,
-    field_optional_list, field_set, field_set_bool, field_set_int, field_set_list, field_str, int_field, list_field,
-    object_field, optional_list_field, str_field,
+    ArrayField, BoolField, BytearrayField, DequeField, IntField, ListField, ObjectField, OptionalIntField,
+    OptionalListField, StrField, array_field, bool_field, borrow_int, borrow_optional_int, bytearray_field, deque_field,
+    field, field_add, field_array_size, field_bool, field_bytearray, field_deque, field_deque_size, field_get,
+    field_int, field_int_object, field_list, field_list_size, field_optional_list, field_set, field_set_bool,
+    field_set_int, field_set_list, field_store_int, field_str, int_field, list_field, object_field, optional_int_field,
+    optional_list_field, str_field,
 )
-from .borrowed cimport PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, Py_None
+from .borrowed cimport PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_GetItemWithError, Py_None
 from .requests cimport write_digits
+
+include "pieces.pxi"
 
 cdef extern from "Python.h":
     int PyByteArray_Resize(object buffer, Py_ssize_t size) except -1
@@ -89,6 +93,8 @@ cdef StrField HISTORY_ID = str_field(History, b"id", b"str")
 cdef BoolField KNOWN = bool_field(History, b"known", b"bool")
 cdef ObjectField STREAM = object_field(History, b"stream", b"Stream")
 cdef ListField PIECES = list_field(Stream, b"pieces", b"list[bytes]")
+cdef ObjectField FEED_IN = object_field(Replication, b"feed_in", b"Upstream | None")
+cdef OptionalIntField LOADED = optional_int_field(Replication, b"loaded", b"int | None")
 cdef ObjectField LINK_SESSION = object_field(Upstream, b"session", b"Session")
 cdef ObjectField SESSION_DB = object_field(Session, b"db", b"Database")
 cdef ObjectField MARKED_STREAM = object_field(MarkWriter, b"stream", b"tuple[str, int] | tuple[()] | None")
@@ -137,9 +143,12 @@ cdef int note_writes(object acks, object offset, bytes data) except -1:
     recent = field(acks, RECENT)
     unparsed = field_deque(<PyObject *>recent, UNPARSED)
     cdef long long safe = field_int(<PyObject *>acks, RELEASED)
+    cdef Py_ssize_t count
     field_set_int(<PyObject *>acks, QUORUM_WRITTEN, offset)
     if field_bool(<PyObject *>acks, HOLDS):
-        while len(unparsed) and (<long long>(<tuple>unparsed[0])[0] <= safe or len(unparsed) >= KEPT_UNPARSED):
+        while (count := field_deque_size(<PyObject *>recent, UNPARSED)) and (
+            <long long>(<tuple>unparsed[0])[0] <= safe or count >= KEPT_UNPARSED
+        ):
             field_set_int(<PyObject *>recent, FLOOR, (<tuple>pop_chunk(unparsed))[0])
         append_chunk(unparsed, (offset, data))
     elif len(unparsed) or field_array_size(<PyObject *>recent, TABLE):
@@ -289,10 +298,14 @@ cdef class FastPathReplication:
     cdef list streaming_sessions(self):
         """The sessions of the replicas; None if one is still synchronizing."""
         cdef list sessions = []
+        cdef PyObject *session
         for replica in self.replicas.values():
             if field(replica, PHASE) is not ONLINE or field_bool(<PyObject *>replica, START_ON_ACK):
                 return None
-            sessions.append(self.sessions[field_int_object(<PyObject *>replica, REPLICA_ID)])
+            session = PyDict_GetItemWithError(<PyObject *>self.sessions, borrow_int(<PyObject *>replica, REPLICA_ID))
+            if session == NULL:
+                return None
+            sessions.append(<object>session)
         return sessions
 
     cdef bytes gather(self):
@@ -303,8 +316,7 @@ cdef class FastPathReplication:
         field_set_bool(<PyObject *>self.downstream, ASKED, asks)
         if asks:
             self.feed(GETACK_REQUEST)
-        cdef bytes data = b"".join(self.pieces)
-        del self.pieces[:]
+        cdef bytes data = take_pieces(self.pieces, 0)
         self.record(data)
         note_writes(self.quorum_acks, offset, data)
         return data
@@ -326,7 +338,7 @@ cdef class FastPathReplication:
         while ends_with(data, end, GETACK_REQUEST) or ends_with(data, end, PINGS):
             end -= len(GETACK_REQUEST if ends_with(data, end, GETACK_REQUEST) else PINGS)
         if end:
-            field_set_int(
+            field_store_int(
                 <PyObject *>self.history, WRITTEN, field_int(<PyObject *>self.history, OFFSET) - len(data) + end
             )
         return 0
@@ -338,29 +350,30 @@ def aof_marks(replication, history, propagation, marks):
     cdef char[32] text
     cdef char *end
     cdef bytes data = b""
-    upstream, encoder, stream = replication.feed_in, field(history, STREAM), ()
-    is_up_to_date = replication.loaded is None and not field_list(<PyObject *>encoder, PIECES)
-    cdef long long written = field_int_object(<PyObject *>history, WRITTEN) if is_up_to_date else replication.written()
+    cdef PyObject *encoder = field_get(<PyObject *>history, STREAM)
+    cdef long long database = -1, written = field_int(<PyObject *>history, WRITTEN)
+    if borrow_optional_int(<PyObject *>replication, LOADED) != Py_None or field_list_size(encoder, PIECES):
+        written = replication.written()
+    cdef PyObject *upstream = field_get(<PyObject *>replication, FEED_IN)
     if not field_bool(<PyObject *>propagation, DIVERGES):
-        if upstream is None and field(history, BACKLOG) is not None:
-            stream = field_str(<PyObject *>history, HISTORY_ID), max(field_int(<PyObject *>encoder, SELECTED), 0)
-        elif upstream is not None and field_bool(<PyObject *>history, KNOWN):
-            stream = (
-                field_str(<PyObject *>history, HISTORY_ID),
-                field_int_object(field_get(field_get(<PyObject *>upstream, LINK_SESSION), SESSION_DB), INDEX),
-            )
-    if stream != field(marks, MARKED_STREAM):
-        field_set(<PyObject *>marks, MARKED_STREAM, stream)
-        data = (
-            b"#R:%b:%d:%d\r\n" % (stream[0].encode(), field_int_object(<PyObject *>history, OFFSET), stream[1])
-            if stream
-            else b"#R:\r\n"
-        )
+        if upstream == Py_None and field(history, BACKLOG) is not None:
+            database = max(field_int(encoder, SELECTED), 0)
+        elif upstream != Py_None and field_bool(<PyObject *>history, KNOWN):
+            database = field_int(field_get(field_get(upstream, LINK_SESSION), SESSION_DB), INDEX)
+    cdef str name = field_str(<PyObject *>history, HISTORY_ID)
+    cdef tuple marked = field(marks, MARKED_STREAM)
+    if database < 0:
+        if marked is None or marked:
+            field_set(<PyObject *>marks, MARKED_STREAM, ())
+            data = b"#R:\r\n"
+    elif not marked or (marked[0] is not name and marked[0] != name) or <long long>marked[1] != database:
+        field_set(<PyObject *>marks, MARKED_STREAM, (name, database))
+        data = b"#R:%b:%d:%d\r\n" % (name.encode(), field_int_object(<PyObject *>history, OFFSET), database)
     if written != field_int(<PyObject *>marks, MARKED_WRITTEN):
-        field_set_int(<PyObject *>marks, MARKED_WRITTEN, written)
+        field_store_int(<PyObject *>marks, MARKED_WRITTEN, written)
         if written:
             memcpy(text, b"#W:0", 4)
             end = write_digits(text + 4, written)
             memcpy(end, b"\r\n", 2)
-            data += text[: end + 2 - text]
+            return data + text[: end + 2 - text] if data else text[: end + 2 - text]
     return data

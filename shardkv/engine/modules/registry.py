@@ -1,16 +1,14 @@
 """The modules that one engine has loaded."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from ...acl.rules import RuleFault
 from ...config import Config
-from ...config.quoting import to_bytes, to_text
 from ...declaration.table import CommandTable
 from ...errors import ReplyError
 from ...module import Module
+from ...utf8 import to_bytes, to_text
 from ...values.stored import CORE_TYPES
 from .resolver import ModuleError, anchored, built_in, forget, resolve
 from .tables import parse_arguments, tables_with
@@ -73,7 +71,7 @@ class Modules:
         options = parse_arguments(module, arguments)
         self._switch(self._paths | {module: path})
         for option, value in options.items():
-            self._config.assign(option, value)
+            self._config.give(option, value)
 
     def unload(self, name: str) -> None:
         """MODULE UNLOAD. Raises ReplyError."""

@@ -1,13 +1,12 @@
 """What a set of modules adds to an engine: commands, types, services and options."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from typing import Any
 
 from ...acl.users import Users
 from ...commands import TABLE
+from ...commands.server.aof_history import AOF_HISTORY
 from ...commands.server.comparison import COMPARE
 from ...config import Config, ConfigFault
 from ...config.kinds import BadValue
@@ -17,6 +16,7 @@ from ...declaration.table import CommandTable
 from ...module import Module, Service, Value
 from ..cluster.adopting import MERGE
 from ..cluster.definition_commands import DEFINITIONS, SET_DEFINITIONS
+from ..cluster.sender_command import SENDER
 from ..cluster.sentinel import SENTINEL
 from ..cluster.transactions.command import FREEZE, TXN
 from .redis_libraries import as_options, counterpart, is_skipped
@@ -31,10 +31,9 @@ class Tables:
         self.modules: dict[str, Module] = {}
         self.types: dict[str, type[Value]] = {}
         self.services: dict[str, type[Service]] = {}
-        commands: dict[str, Command] = TABLE | {
-            each.name: each
-            for each in (SHARD, SHARD_PAUSE, DEFINITIONS, SET_DEFINITIONS, MERGE, SENTINEL, TXN, FREEZE, COMPARE)
-        }
+        of_cluster = SHARD, SHARD_PAUSE, DEFINITIONS, SET_DEFINITIONS, MERGE, SENDER, TXN
+        internal = *of_cluster, SENTINEL, FREEZE, COMPARE, AOF_HISTORY
+        commands: dict[str, Command] = TABLE | {each.name: each for each in internal}
         options = dict(Config.names)
         for module in modules:
             _add(self.modules, "module", [(module.name, module)])
@@ -91,7 +90,7 @@ def load_config(lines: Sequence[Line] = ()) -> Config:
                 raise ConfigFault(line.source, line.number, line.text, f"cannot load the module: {error}") from None
     config = tables_with(*modules).config()
     for option, value in arguments.items():
-        config.assign(option, value)
+        config.give(option, value)
     config.load(lines)
     config.assign(Config.loadmodule, tuple((anchored(name),) for name, *_ in config.loadmodule if not is_skipped(name)))
     return config

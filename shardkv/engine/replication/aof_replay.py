@@ -5,8 +5,7 @@ A transaction runs only once its EXEC has been read. An unknown command or datab
 is counted and skipped, as in Redis.
 """
 
-from __future__ import annotations
-
+import re
 from typing import TYPE_CHECKING, Any
 
 from ...config.redaction import redact
@@ -136,7 +135,8 @@ class Replay:
             if shown.upper() in _PATH_HASH_WRITES and len(words) > 1:
                 key = redact(self._engine.config, repr(words[1][:64]))
                 raise LookupError(f"The key {key} is {PATH_HASH},", "delete it in Valkey, and rewrite the AOF there")
-            raise LookupError(f"Unknown command '{shown}'")
+            is_of_module = re.fullmatch(rb"\w+\.[\w.]+", words[0])
+            raise LookupError(f"Unknown command '{shown}'", "load its module with --loadmodule" if is_of_module else "")
         if command.subcommands and len(words) > 1:
             if words[1].lower() not in command.subcommands:
                 shown = b" ".join(words[:2])[:64].decode("utf-8", "backslashreplace")

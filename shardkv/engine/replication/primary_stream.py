@@ -9,8 +9,6 @@ stored (``failed_writes.py``). The replica then drops the link, and requests a f
 While the stream is applied, no key counts as expired, all slots count as served, and the gates refuse nothing.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from ...config.redaction import redact
@@ -179,11 +177,8 @@ class PrimaryFeed:
         replication.pass_on(data[:size])
 
     def _check_disk(self) -> None:
-        engine = self._engine
-        if engine.readiness.disk_fault is not None and not engine.config.replica_ignore_disk_write_errors:
-            if engine.sharding.cluster is not None:
-                raise CannotLog
-            engine.world.panic("Replica was unable to write command to disk.")
+        if self._engine.readiness.cannot_log:
+            raise CannotLog
 
     def _run(self, requests: list[list[bytes]], end: int) -> None:
         engine = self._engine

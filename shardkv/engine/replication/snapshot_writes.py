@@ -1,10 +1,8 @@
 """Runs the writes that stand between the keys of a snapshot which Valkey has sent to a replica without forking."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
-from ...config.quoting import to_text
+from ...utf8 import to_text
 from ...values.corruption import Malformed
 from .aof_replay import Replay, ReplayFault
 

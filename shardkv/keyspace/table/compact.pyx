@@ -44,7 +44,11 @@ cdef extern from *:
     """
     #define allocate_object(type, items) PyType_GenericAlloc((PyTypeObject *)(type), items)
     #define type_of(object) ((PyObject *)Py_TYPE(object))
-    #define buffer_room(object) (((PyByteArrayObject *)(object))->ob_alloc)
+    /* bytearray.__alloc__. From Python 3.15 on the buffer is a bytes object, whose overhead ob_alloc leaves out. */
+    static inline Py_ssize_t buffer_room(PyObject *object) {
+        Py_ssize_t room = ((PyByteArrayObject *)object)->ob_alloc;
+        return PY_VERSION_HEX >= 0x030F0000 && room ? room + offsetof(PyBytesObject, ob_sval) + 1 : room;
+    }
     """
     PyObject *type_of(PyObject *) noexcept
     Py_ssize_t buffer_room(PyObject *) noexcept
@@ -277,6 +281,13 @@ cdef class KeyTable:
                 if bucket.cells[place] & CELL_EXPIRES:
                     return expiry_of(entry_of(bucket.cells[place]))[0]
         return None
+
+    def earliest_expiry(self):
+        cdef int64_t earliest = INT64_MAX
+        cdef uint32_t index
+        for index in range(self.bucket_count):
+            earliest = min(earliest, self.buckets[index].soonest)
+        return earliest
 
     def due(self, int64_t now, /):
         cdef list keys = []

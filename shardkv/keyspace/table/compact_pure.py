@@ -1,10 +1,8 @@
 """The table of a slot in plain Python. It documents the interface, and ``compact`` is tested against it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 
 from ...values.buckets import Buckets, KeyBuckets
 from .tally_pure import Tally, add_bytes, object_weight, weigh
@@ -12,7 +10,7 @@ from .tally_pure import Tally, add_bytes, object_weight, weigh
 if TYPE_CHECKING:
     from random import Random
 
-Value: TypeAlias = Any
+type Value = Any
 
 #: A table with more keys is split into buckets, which are scanned and resized one at a time.
 LARGE_SLOT: Final = 1024
@@ -187,6 +185,11 @@ class KeyTable:
     def some_expiry(self) -> int | None:
         """The expiry time of an arbitrary key that has one."""
         return next(iter(self._times.values())) if self._times else None
+
+    def earliest_expiry(self) -> int:
+        """A time before which no key expires. The table must have a key with an expiry."""
+        assert self._times
+        return min(self._times.values()) if len(self._times) <= DUE_MAX else 0
 
     def due(self, now: int) -> list[bytes]:
         """Keys that expired before ``now``, which the caller must remove. A large table takes several calls."""

@@ -1,7 +1,5 @@
 """Checks an AOF: what it contains, how much of it is valid, and the first error."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -26,9 +24,15 @@ class Damage:
 
 
 class FileCheck:
-    """Checks one file in chunks. ``refuses`` returns why a command cannot be executed, or None."""
+    """Checks one file in chunks. ``refuses`` returns why a command cannot be executed, or None. ``annotated`` is
+    called after each annotation."""
 
-    def __init__(self, refuses: Callable[[list[bytes]], str | None] = lambda words: None) -> None:
+    def __init__(
+        self,
+        refuses: Callable[[list[bytes]], str | None] = lambda words: None,
+        annotated: Callable[[Run], None] = lambda run: None,
+    ) -> None:
+        self._annotated = annotated
         self.size = 0  #: bytes that were fed
         self.sound = 0  #: the end of the last complete command or transaction
         self.keys = 0  #: in the RDB preamble
@@ -138,6 +142,8 @@ class FileCheck:
             self._settle(run.place(len(run.commands)) if run.commands else run.offset)
             if run.seconds is not None:
                 self.timestamps.append((run.seconds, self.sound))
+            if not run.commands:
+                self._annotated(run)
 
     def _settle(self, offset: int) -> None:
         """Advance the valid length to ``offset``, or to the start of an open transaction."""

@@ -5,8 +5,7 @@ of all files of the AOF. If somebody has edited or replaced one of the files, th
 node still loads the data, but it does not claim that they equal those of any other node.
 """
 
-from __future__ import annotations
-
+import re
 from collections.abc import Iterable, Iterator
 from typing import Final, NamedTuple
 
@@ -15,6 +14,7 @@ from xxhash import xxh3_64
 from ...extensions import SharedField
 
 _ANNOTATION: Final = b"#C:%d:%08x\r\n"
+_WRITTEN: Final = re.compile(rb"#C:(\d{1,18}):([0-9a-f]{8})\r\n")
 #: The annotation is no longer than this.
 ANNOTATION_MAX: Final = 40
 _MASK: Final = (1 << 32) - 1
@@ -78,3 +78,38 @@ class RunningChecksum:
         matches = data[start:] == _ANNOTATION % self._total()
         self.add(data[start:])
         return matches
+
+
+class FileChecksums:
+    """Verifies the annotations of one file without the files before it. What those add to each annotation stays the
+    same, but for one change when a rewrite replaces them. After damage, it seems to change with every annotation. So
+    damage after the last annotation but one is not found."""
+
+    def __init__(self) -> None:
+        self._hash, self._length = xxh3_64(), 0
+        self._waiting = bytearray()  #: the bytes after that length
+        self._before: Checksum | None = None
+        self._has_changed = False  #: at the last annotation
+
+    def feed(self, chunk: bytes) -> None:
+        """The file continues with these bytes."""
+        self._waiting += chunk
+
+    def advance(self, offset: int) -> None:
+        """No annotation before this offset will be asked about."""
+        if (count := offset - self._length) > 0:
+            self._hash.update(self._waiting[:count])
+            del self._waiting[:count]
+            self._length = offset
+
+    def is_wrong_at(self, offset: int) -> bool:
+        """Whether the annotation at this offset is a checksum that shows damage before it."""
+        found = _WRITTEN.match(self._waiting, offset - self._length)
+        if found is None:
+            return False
+        length, value = int(found[1]), int(found[2], 16)
+        self.advance(offset)
+        earlier, self._before = self._before, Checksum(length - offset, (value - self._hash.intdigest()) & _MASK)
+        had_changed = self._has_changed
+        self._has_changed = earlier is not None and earlier.length == self._before.length and earlier != self._before
+        return had_changed and self._has_changed

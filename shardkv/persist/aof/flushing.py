@@ -1,17 +1,14 @@
 """Decides when the AOF is written and fsynced (``appendfsync``).
 
-The buffer is written once per round, before that round's replies are sent. With ``always`` it is also fsynced first.
-With ``everysec`` a thread fsyncs once a second, and for WAITAOF. A write can block until that fsync has ended. On a
-healthy disk that is soon, so the node has another thread write, and waits for it briefly. On a slow disk it postpones
-the write for at most two seconds, and its replies then precede their writes.
+The buffer is written once per round, before that round's replies are sent. A thread fsyncs the file once a second, and
+whenever a client waits for that. A write can block until that fsync has ended. With ``everysec`` on a healthy disk that
+is soon, so the node has another thread write, and waits for it briefly. On a slow disk it postpones the write for at
+most two seconds, and its replies then precede their writes.
 
 Times are monotonic seconds; positions are byte offsets in the current file.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from enum import Enum, auto
 from math import inf
 from typing import Final
 
@@ -25,19 +22,11 @@ NEVER: Final = "no"
 SLOW_SYNC: Final = 0.25
 #: Under everysec a write waits no longer than this for the thread.
 PATIENCE: Final = 2.0
-#: Seconds between fsyncs under everysec.
+#: Seconds between two fsyncs that nobody waits for.
 INTERVAL: Final = 1.0
 #: Seconds between log lines about failing writes, and between retries.
 COMPLAIN_SECONDS: Final = 30.0
 RETRY_SECONDS: Final = 1.0
-
-
-class Sync(Enum):
-    """Whether and how to fsync."""
-
-    NO = auto()
-    NOW = auto()  #: before any reply is sent
-    ASIDE = auto()  #: in another thread
 
 
 @dataclass(slots=True)
@@ -46,12 +35,12 @@ class Flushing:
 
     size: SharedField[int] = 0  #: written
     synced: int = 0  #: on disk
-    syncing: bool = False  #: a background fsync is running
+    syncing: bool = False  #: an fsync is running
     slow_from: SharedField[float] = inf  #: from this time on, that fsync holds writes up
     delayed: int = 0  #: writes that could not wait any longer
-    _aim: int = 0  #: the size that the background fsync covers
-    _last: float = 0.0  #: when it started
-    _was_slow: bool = False  #: whether the last one that has returned was slow
+    _aim: int = 0  #: the size that that fsync covers
+    next_sync: float = 0.0  #: when the next one has its turn
+    _was_slow: bool = False  #: whether the last one that has ended was slow
     _postponed: float | None = None  #: since when a write has been postponed
     _complained: float | None = None
     _retry: float = 0.0
@@ -78,39 +67,22 @@ class Flushing:
         """Writing works again."""
         self._complained = None
 
-    def sync(self, policy: str, now: float, *, paused: bool) -> Sync:
-        """Whether an fsync is due. ``paused``: skip it while a child is running (``no-appendfsync-on-rewrite``)."""
-        if self.synced == self.size or paused:
-            return Sync.NO
-        if policy == ALWAYS:
-            return Sync.NOW
-        if policy == EVERYSEC and not self.syncing and now - self._last >= INTERVAL:
-            return Sync.ASIDE
-        return Sync.NO
+    def may_sync(self, policy: str, now: float) -> bool:
+        """Whether an fsync that nobody waits for has its turn."""
+        return policy != NEVER and not self.syncing and now >= self.next_sync
 
     def began(self, now: float) -> None:
-        """Record the start of a background fsync."""
+        """Record the start of an fsync."""
         self.syncing = True
         self.slow_from = now if self._was_slow else now + SLOW_SYNC
         self._aim = self.size
-        self._last = now
+        self.next_sync = now + INTERVAL
 
-    def returned(self, seconds: float) -> None:
-        """Record how long the background fsync has taken. Its thread calls this, because the main thread may be busy
-        with a slow request, whose write must not be postponed."""
-        self._was_slow = seconds >= SLOW_SYNC
-        self.slow_from = inf
-
-    def ended(self, *, ok: bool) -> None:
-        """Record the end of a background fsync. After a failure, the next one covers the same data again."""
-        self.syncing, self.slow_from = False, inf
+    def ended(self, seconds: float, *, ok: bool) -> None:
+        """Record the end of an fsync that has taken so long. After a failure, the next one covers the same data."""
+        self.syncing, self.slow_from, self._was_slow = False, inf, seconds >= SLOW_SYNC
         if ok:
             self.synced = max(self.synced, self._aim)
-
-    def synced_all(self, now: float) -> None:
-        """Everything that is written is on disk."""
-        self.synced = self.size
-        self._last = now
 
     def open(self, size: int) -> None:
         """Switch to another file, whose existing bytes are on disk."""

@@ -5,13 +5,12 @@ history (``h``, obsolete and to be deleted). Lines that begin with ``#`` and unk
 manifest is immutable: each change returns a new one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
-from ...config.quoting import quote, split_words, to_text
+from ...config.quoting import quote, split_words
+from ...utf8 import to_text
 
 #: Redis reads lines up to this length.
 LINE_MAX: Final = 1024

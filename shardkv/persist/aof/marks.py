@@ -6,12 +6,8 @@
 
 A node that restarts asks its primary only for what follows that point. It has one only if the files end with these
 annotations and a matching checksum (``checksums.py``). So there is none if a file was edited, was cut anywhere else, or
-was last written by a version before 0.6.
-
-Version 0.5 needs the leading zero of ``#W:`` to resume after a downgrade.
+was last written by a version before 0.6.0.
 """
-
-from __future__ import annotations
 
 import re
 from typing import Final, NamedTuple

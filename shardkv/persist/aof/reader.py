@@ -10,8 +10,6 @@ to the end. Then its length is corrupt, and the damage is in the middle of the f
 Zeros at the end of the file are a torn tail too, because a file system can record a file's new length before its data.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -176,7 +174,7 @@ def _cut_fast(data: bytes) -> tuple[list[list[bytes]], int]:
         pass  # left to the slow parser
     try:
         encoded = encode(commands)
-    except (TypeError, HiredisError):
+    except TypeError, HiredisError:
         return [], 0  # not arrays of bulk strings
     if not data.startswith(encoded) or not all(commands):
         return [], 0
@@ -231,7 +229,7 @@ def complete_commands_after(data: bytes) -> int | None:
         try:
             while at < len(data):
                 _, at = cut(data, at)
-        except (Torn, AofFault):
+        except Torn, AofFault:
             continue
         return place
     return None

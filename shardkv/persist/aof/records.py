@@ -3,8 +3,6 @@
 says so, or the commands that follow would seem to belong to the last second.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
@@ -92,6 +90,10 @@ class Recorder:
         self.stamp(seconds)
         self.pieces.append(UNTIMED)
         self._stamped = 0
+
+    def commands(self) -> bytes:
+        """The buffer without its timestamps."""
+        return b"".join([piece for piece in self.pieces if not piece.startswith(b"#")])
 
     def give(self) -> bytes:
         """Return the buffer and clear it."""

@@ -2,12 +2,10 @@
 commands are those that redis-server writes, so that any version reads them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from heapq import merge
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 
 from ...keyspace.blessings import bless_request
 from ...resp.numbers import format_double
@@ -32,7 +30,7 @@ from .records import encode, timestamp
 if TYPE_CHECKING:
     from ...keyspace.database import Database
 
-Commands: TypeAlias = Iterator[list[bytes]]
+type Commands = Iterator[list[bytes]]
 
 #: Elements of one command, as in Redis (AOF_REWRITE_ITEMS_PER_CMD).
 BATCH: Final = 64

@@ -1,12 +1,15 @@
 """The AOF's state, for INFO and for scheduling rewrites. Times are Unix seconds."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from ...extensions import SharedField
+from ..snapshots import RETRY_SECONDS
 from .backup import BackupPort
+from .history import HistoryPort
+
+if TYPE_CHECKING:
+    from ...config import Config
 
 #: After this many consecutive failures, rewrites back off: one minute, then doubling.
 FAILURES_MAX: Final = 3
@@ -35,15 +38,28 @@ class AofState:
     delayed: int = 0  #: writes that had to wait for the disk
     write_fault: str = ""  #: why the last write failed
     sync_fault: str = ""  #: why the last fsync failed
+    lasting_fault: str = ""  #: under ``appendfsync always``: the last of those, until all writes are on disk again
+    start_fault: str = ""  #: why an AOF that writes must wait for could not be begun, until a rewrite has begun it
     _wait_minutes: int = 0
     _wait_until: int = 0
     backup: BackupPort | None = None  #: None for an engine without files
+    history: HistoryPort | None = None  #: likewise
+
+    @property
+    def fault(self) -> str:
+        """Why the log cannot be written; empty if it can."""
+        return self.write_fault or self.sync_fault or self.lasting_fault
 
     @property
     def refusal(self) -> str | None:
         """The error that writes are answered with while the log cannot be written, or None."""
-        fault = self.write_fault or self.sync_fault
-        return f"MISCONF Errors writing to the AOF file: {fault}" if self.enabled and fault else None
+        return f"MISCONF Errors writing to the AOF file: {self.fault}" if self.enabled and self.fault else None
+
+    def start_refusal(self, config: Config) -> str | None:
+        """The error that writes are answered with until the AOF has been begun, or None. The snapshots fail for the
+        same reason, so a user who goes on without those also goes on without the AOF."""
+        is_refusing = self.start_fault and config.stop_writes_on_bgsave_error
+        return f"MISCONF The AOF cannot be begun: {self.start_fault}" if is_refusing else None
 
     # ---- rewriting
 
@@ -59,6 +75,7 @@ class AofState:
         if ok:
             self.rewrite_ok = True
             self.failures = 0
+            self.start_fault = ""
         elif not aborted:
             self.failed()
         if self.awaiting_base and not ok:
@@ -86,6 +103,9 @@ class AofState:
                 return True
             self._wait_until = 0
             return False
+        if self.start_fault or self.lasting_fault:  # Clients are waiting.
+            self._wait_until = now + RETRY_SECONDS
+            return True
         self._wait_minutes = min(WAIT_MAX_MINUTES, self._wait_minutes * 2 or 1)
         self._wait_until = now + self._wait_minutes * 60
         return True

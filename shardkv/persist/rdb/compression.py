@@ -1,8 +1,5 @@
 """The snapshots that Valkey compresses as a whole: a header, and one frame of LZ4 or Zstandard."""
 
-from __future__ import annotations
-
-import sys
 from collections.abc import Iterator
 from importlib import import_module
 from typing import Final
@@ -14,7 +11,7 @@ HEADER_SIZE: Final = len(MAGIC_COMPRESSED) + 4
 #: By the number in the header: the codec's name, its module, and the class of its decompressor.
 _CODECS: Final = {
     1: ("LZ4", "lz4.frame", "LZ4FrameDecompressor"),
-    2: ("Zstandard", "compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd", "ZstdDecompressor"),
+    2: ("Zstandard", "compression.zstd", "ZstdDecompressor"),
 }
 #: The most bytes that are decompressed at once.
 _PIECE: Final = 1 << 18

@@ -1,13 +1,11 @@
 """What a reader finds in an RDB file, in the order of the file."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import Any, TypeAlias
+from typing import Any
 
 #: A key: name, value, expiry (Unix milliseconds), seconds idle, access frequency; each of the last three may be None. A
 #: plain tuple, because there are millions of them.
-Key: TypeAlias = "tuple[bytes, Any, int | None, int | None, int | None]"
+type Key = tuple[bytes, Any, int | None, int | None, int | None]
 
 
 class BlessedKey(tuple[bytes, Any, int | None, int | None, int | None]):
@@ -95,4 +93,4 @@ class Ended:
     checked: bool
 
 
-Event: TypeAlias = "Key | Opened | Aux | Select | Resize | SlotSize | Library | ModuleAux | Repaired | Write | Ended"
+type Event = Key | Opened | Aux | Select | Resize | SlotSize | Library | ModuleAux | Repaired | Write | Ended

@@ -1,7 +1,5 @@
 """Intsets: the member width, the count, and the members in ascending order."""
 
-from __future__ import annotations
-
 import sys
 from array import array
 from operator import lt
@@ -27,6 +25,6 @@ def decode(blob: bytes) -> IntSet:
     numbers = array(code, blob[_HEAD.size :])
     if _SWAPPED:
         numbers.byteswap()
-    if not all(map(lt, numbers, numbers[1:])):
+    if not all(map(lt, numbers, numbers[1:], strict=False)):
         raise Malformed("an intset that is not in order")
     return IntSet(blob)

@@ -1,7 +1,5 @@
 """Many keys in one payload, for atomic slot migration: the records of a snapshot with the footer of DUMP."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from ...extensions import is_compiled
@@ -68,10 +66,8 @@ def store_small_keys(batch: KeyBatch, database: Database, config: Config) -> lis
         replaced = [key for key in batch.small_keys if (slot := key_slot(key)) in filled and key in tables[slot]]
     for key in replaced:
         database.discard(key)
-    key_loader.load_keys(b"".join(batch.records), 0, database, config, _NEVER_EXPIRED, None, False)
+    stamp = 0 if database.usage is None else database.usage.fresh()
+    key_loader.load_keys(b"".join(batch.records), 0, database, config, _NEVER_EXPIRED, stamp, None, False)
     for slot in batch.slots:
         database.access[slot] = database.clock
-    if database.usage is not None:
-        for key in batch.small_keys:
-            database.usage.new(key_slot(key), key)
     return replaced

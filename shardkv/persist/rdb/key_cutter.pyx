@@ -114,17 +114,20 @@ cdef int put_number(Buffer *out, int64_t number) except -1:
     return put_word(out, digits, size)
 
 
-cdef int put_request(Buffer *out, bytes key, Buffer *payload, Options *options) except -1:
+cdef int put_request(Buffer *out, bytes key, Buffer *payload, Options *options, bint replace) except -1:
+    cdef char[DIGITS_MAX] buffer
+    cdef Py_ssize_t width
+    cdef int words = 5 + replace + 2 * (options.idle >= 0) + 2 * (options.frequency >= 0)
+    cdef const char *digits = spell_integer(words, buffer, &width)
     put_byte(out, c"*")
-    if options.idle >= 0 and options.frequency >= 0:
-        put(out, <char *>b"10", 2)
-    else:
-        put_byte(out, c"8" if options.idle >= 0 or options.frequency >= 0 else c"6")
+    put(out, digits, width)
     put(out, <char *>b"\r\n$7\r\nRESTORE\r\n", 15)
     put_word(out, key, len(key))
     put_number(out, max(options.expires_at, 0))
     put_word(out, payload.start, payload.size)
-    put(out, <char *>b"$7\r\nREPLACE\r\n$6\r\nABSTTL\r\n", 25)
+    if replace:
+        put(out, <char *>b"$7\r\nREPLACE\r\n", 13)
+    put(out, <char *>b"$6\r\nABSTTL\r\n", 12)
     if options.idle >= 0:
         put_word(out, b"IDLETIME", 8)
         put_number(out, options.idle)
@@ -134,9 +137,9 @@ cdef int put_request(Buffer *out, bytes key, Buffer *payload, Options *options) 
     return 0
 
 
-def cut_keys(bytes data not None, Py_ssize_t start, list keys not None, list requests not None):
-    """Add the keys from a position on to ``keys``, and an encoded RESTORE ... REPLACE for each to ``requests``. Returns
-    the position after the last."""
+def cut_keys(bytes data not None, Py_ssize_t start, list keys not None, list requests not None, bint replace):
+    """Add the keys from a position on to ``keys``, and an encoded RESTORE for each to ``requests``. Returns the
+    position after the last."""
     assert 0 <= start <= len(data)
     cdef const uint8_t *text = <const uint8_t *>PyBytes_AS_STRING(data)
     cdef Source source = Source(text + start, text + len(data))
@@ -157,7 +160,7 @@ def cut_keys(bytes data not None, Py_ssize_t start, list keys not None, list req
             reserve(&payload, FOOTER)
             seal(<uint8_t *>payload.start, payload.size)
             payload.size += FOOTER
-            put_request(&request, key, &payload, &options)
+            put_request(&request, key, &payload, &options, replace)
             keys.append(key)
             requests.append(request.start[: request.size])
             done = source.at

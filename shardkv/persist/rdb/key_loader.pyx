@@ -13,7 +13,7 @@ from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.string cimport memcpy
 
 from ...keyspace.hash_slots cimport slot_of
-from ...keyspace.table.compact cimport Key, KeyTable, store_bytes, store_value
+from ...keyspace.table.compact cimport Entry, Key, KeyTable, store_bytes, store_value
 from ...values.fields cimport (
     DictField, IntField, ListField, ObjectField, OptionalIntField, TupleField, dict_field, field_set, field_set_dict,
     field_set_int, field_set_list, field_set_optional_int, field_set_tuple, int_field, list_field, object_field,
@@ -306,11 +306,14 @@ cdef object read_stream(Source *source):
 
 # ---- keys
 
-def load_keys(bytes data not None, Py_ssize_t start, database, config, int64_t expired_before, mark, bint kept):
+def load_keys(
+    bytes data not None, Py_ssize_t start, database, config, int64_t expired_before, int64_t stamp, mark, bint kept
+):
     """Load keys from a position in ``data``. Returns the position after the last, and their number.
 
-    Keys that expire before ``expired_before`` are not loaded here. ``mark(database, key, idle, frequency)`` receives
-    any LRU/LFU data. ``kept``: a checksum covers the file, so streams stay undecoded.
+    Keys that expire before ``expired_before`` are not loaded here. Each key gets ``stamp``, and then
+    ``mark(database, key, idle, frequency)`` receives any LRU/LFU data. ``kept``: a checksum covers the file, so streams
+    stay undecoded.
     """
     assert 0 <= start <= len(data)
     cdef const uint8_t *text = <const uint8_t *>PyBytes_AS_STRING(data)
@@ -328,6 +331,7 @@ def load_keys(bytes data not None, Py_ssize_t start, database, config, int64_t e
     cdef bint timed
     cdef int kind, slot
     cdef int64_t *expiry
+    cdef Entry *entry
     cdef Form form
     cdef bytes draft = PyBytes_FromStringAndSize(NULL, DRAFT_MAX)
     set_limits(&limits, config)
@@ -376,9 +380,10 @@ def load_keys(bytes data not None, Py_ssize_t start, database, config, int64_t e
         expiring -= table.expiring
         expiry = &time if timed else NULL
         if form.start == NULL:
-            store_value(table, Key(PyBytes_AS_STRING(key), len(key)), value, expiry)
+            entry = store_value(table, Key(PyBytes_AS_STRING(key), len(key)), value, expiry)
         else:
-            store_bytes(table, Key(PyBytes_AS_STRING(key), len(key)), form.kind, form.start, small_size(form.kind, form.start), expiry)
+            entry = store_bytes(table, Key(PyBytes_AS_STRING(key), len(key)), form.kind, form.start, small_size(form.kind, form.start), expiry)
+        entry.stamp = stamp
         expiring += table.expiring
         volatile_slots[slot] |= timed
         after = table.count
@@ -509,9 +514,12 @@ cdef bint append_elements(bytearray out, bytes key, Form *form) except -1:
     return True
 
 
-def list_keys(bytes data not None, Py_ssize_t start, config, list keys not None, bytearray commands):
+def list_keys(
+    bytes data not None, Py_ssize_t start, config, list keys not None, bytearray commands, bint of_snapshot=False
+):
     """Pass over the strings and small collections that ``load_keys`` would load, and return the position after them.
-    Their names are added to ``keys``, and the requests that create them to ``commands``, unless that is None."""
+    Their names are added to ``keys``, and the requests that create them to ``commands``, unless that is None.
+    ``of_snapshot`` also passes over what no batch has: keys with LRU/LFU data, and sets that are listpacks."""
     assert 0 <= start <= len(data)
     cdef const uint8_t *text = <const uint8_t *>PyBytes_AS_STRING(data)
     cdef Source source = Source(text + start, text + len(data))
@@ -523,17 +531,24 @@ def list_keys(bytes data not None, Py_ssize_t start, config, list keys not None,
     cdef Text name, word
     cdef Form form
     cdef int64_t time = 0
+    cdef Py_ssize_t seconds
     cdef bint timed
-    cdef uint8_t kind
+    cdef uint8_t kind, last_type = TYPE_SET_LISTPACK if of_snapshot else TYPE_QUICKLIST_2
     set_limits(&limits, config)
     while source.end - source.at > 9:
         timed = source.at[0] == EXPIRE_MS
         if timed:
             memcpy(&time, source.at + 1, 8)
             source.at += 9
+        if of_snapshot and source.end - source.at > 2 and source.at[0] == FREQ:
+            source.at += 2
+        elif of_snapshot and source.at[0] == IDLE:
+            source.at += 1
+            if not read_length(&source, &seconds) or source.at == source.end:
+                break
         kind = source.at[0]
         source.at += 1
-        if kind > TYPE_QUICKLIST_2 or not read_text(&source, &name) or (key := bytes_of(&name)) is None:
+        if kind > last_type or not read_text(&source, &name) or (key := bytes_of(&name)) is None:
             break
         value = source.at
         if kind == TYPE_STRING:

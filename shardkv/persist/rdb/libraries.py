@@ -1,7 +1,5 @@
 """The payload of FUNCTION DUMP and FUNCTION RESTORE: libraries in RDB format, with a version and checksum."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ...values.corruption import Malformed
@@ -32,7 +30,7 @@ def read_libraries(payload: bytes) -> list[bytes] | None:
             raise Malformed("given type is not a function")
         try:
             code, at = read_string(body, at + 1)
-        except (Short, IndexError):
+        except Short, IndexError:
             raise Malformed("failed loading functions") from None
         codes.append(code)
     return codes

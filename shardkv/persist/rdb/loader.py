@@ -1,11 +1,9 @@
 """Loads RDB files into databases."""
 
-from __future__ import annotations
-
 import weakref
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from ...config.redaction import redact
 from ...extensions import is_compiled
@@ -30,7 +28,7 @@ if TYPE_CHECKING:
     from ...keyspace.database import Database
 
 #: Receives a key's LRU/LFU data: database, key, seconds idle, access frequency.
-Mark: TypeAlias = "Callable[[Database, bytes, int | None, int | None], None]"
+type Mark = Callable[[Database, bytes, int | None, int | None], None]
 
 _FOREVER: Final = 1 << 63
 #: The most repaired keys that are reported individually.
@@ -104,9 +102,14 @@ class RdbLoader:
         if self._current is None:
             return at
         before = -_FOREVER if self._keep_expired else self._now
-        at, keys = load_keys(data, at, self._current, self._config, before, self._mark, self.reader.keeps)
+        stamp = self._stamp(self._current)
+        at, keys = load_keys(data, at, self._current, self._config, before, stamp, self._mark, self.reader.keeps)
         self.keys += keys
         return at
+
+    def _stamp(self, database: Database) -> int:
+        """The stamp of a key of which the file does not say when or how often it was used."""
+        return 0 if database.usage is None else database.usage.stamp_at(self._now)
 
     def _load(self, events: Iterable[Event]) -> None:
         """Insert keys. The bookkeeping is inlined for the most common case: a slot that is neither empty nor the
@@ -130,10 +133,12 @@ class RdbLoader:
                 database = self._begin_database()
                 values = database.values
                 usual = database.filled
+                stamp = self._stamp(database)
             slot = key_slot(key)
             held = values[slot]
             before = len(held)
             old = held.put(key, value)
+            held.set_stamp(key, stamp)
             after = len(held)
             if before and before < after <= usual:
                 accounted += 1

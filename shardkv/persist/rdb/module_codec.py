@@ -4,12 +4,10 @@ Both consist of a module id (a nine-character type name and an encoding version)
 and an end mark. The opcodes let tools carry data of types that they don't know.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import lru_cache
 from struct import Struct
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from ...errors import FAULTS
 from ...values.corruption import Malformed
@@ -22,7 +20,6 @@ from .primitives import length_bytes, plain_blob, plain_string, read_fixed, read
 if TYPE_CHECKING:
     from ...config import Config
 
-T = TypeVar("T")
 
 _ALPHABET: Final = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 _SHIFTS: Final = range(58, 9, -6)
@@ -111,7 +108,7 @@ class Reader:
         self._data = data
         self.at = at
 
-    def _read(self, opcode: int, read: Callable[[bytes, int], tuple[T, int]]) -> T:
+    def _read[T](self, opcode: int, read: Callable[[bytes, int], tuple[T, int]]) -> T:
         data = self._data
         try:
             found = data[self.at]
@@ -259,11 +256,11 @@ def decode(data: bytes, at: int, config: Config) -> tuple[Any, int]:
     return value, source.at
 
 
-def load_fields(load: Callable[[Reader, int], T], source: Reader, version: int) -> T:
+def load_fields[T](load: Callable[[Reader, int], T], source: Reader, version: int) -> T:
     """Call a module's ``load``, which has to read all fields. Whatever it raises counts as malformed input."""
     try:
         loaded = load(source, version)
-    except (Malformed, Short, EmptyValue):
+    except Malformed, Short, EmptyValue:
         raise
     except FAULTS as error:  # a module's code
         raise Malformed(f"{load.__qualname__} raised {error!r}") from None

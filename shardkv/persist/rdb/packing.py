@@ -1,7 +1,5 @@
 """Encoding settings: compression, and whose format."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cache
@@ -21,15 +19,18 @@ class Packing:
     blob: Callable[[bytes], bytes]
     compressed: bool = True  #: whether ``text`` and ``blob`` try to compress
     valkey: bool = False  #: in Valkey's own form where the two differ
+    long_back_lengths: bool = False  #: for Redis before 8.8 and Valkey before 9.1; see ``listpack.back_length``
 
     @classmethod
-    def of(cls, config: Config, *, valkey: bool = False, compress: bool = True) -> Packing:
+    def of(
+        cls, config: Config, *, valkey: bool = False, compress: bool = True, long_back_lengths: bool = False
+    ) -> Packing:
         """The settings for the current ``rdbcompression``."""
-        return _packing(compress and config.rdbcompression, valkey)
+        return _packing(compress and config.rdbcompression, valkey, long_back_lengths)
 
 
 @cache
-def _packing(compressed: bool, valkey: bool) -> Packing:
+def _packing(compressed: bool, valkey: bool, long_back_lengths: bool) -> Packing:
     if compressed:
-        return Packing(short_string, compressed_blob, valkey=valkey)
-    return Packing(plain_string, plain_blob, compressed=False, valkey=valkey)
+        return Packing(short_string, compressed_blob, True, valkey, long_back_lengths)
+    return Packing(plain_string, plain_blob, False, valkey, long_back_lengths)

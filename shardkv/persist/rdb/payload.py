@@ -1,7 +1,5 @@
 """Single values for DUMP and RESTORE: type, value, version of the format, checksum."""
 
-from __future__ import annotations
-
 from struct import Struct
 from typing import TYPE_CHECKING, Any, Final
 
@@ -46,7 +44,7 @@ def dump_packed(value: Any, packing: Packing, key: bytes = b"", *, whole: bool =
     out = [b""]
     written = None if write_value is None else write_value(value, packing)
     out[0] = written or bytes((encode_value(value, out, packing, key, whole),))
-    version = version_of(value, valkey=packing.valkey)
+    version = version_of(value, packing)
     return sealed(b"".join(out), max(version, getattr(value, "dump_version", 0)))  # a module type may ask for more
 
 
@@ -98,7 +96,7 @@ def load(body: bytes, version: int, config: Config) -> Any:
         raise RdbFault(0, str(malformed)) from None
     except EmptyValue as empty:
         raise RdbFault(empty.position, "a collection without elements") from None
-    except (Short, IndexError):
+    except Short, IndexError:
         raise RdbFault(len(body), "the value ends too early") from None
     if end != len(body):
         raise RdbFault(min(end, len(body)), "the value ends too early" if end > len(body) else "more than one value")

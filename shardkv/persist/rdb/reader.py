@@ -5,8 +5,6 @@ For a large value, the reader first waits until the buffer has grown by half. Co
 incomplete before it is decoded, so that its elements are built once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Final
 
@@ -346,7 +344,7 @@ def _in_key(config: Config, data: bytes, at: int) -> str:
     """The words that name the key at this position in an error; none if no whole key can be read there."""
     try:
         key, end = read_string(data, at)
-    except (Malformed, Short, IndexError):
+    except Malformed, Short, IndexError:
         return ""
     return f", in the key {redact(config, repr(key[:64]))}" if end <= len(data) else ""
 

@@ -1,9 +1,7 @@
 """Shared by the collection codecs: string sequences and packed strings."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from ...extensions import is_compiled
 from ...values.packs import LONGEST_MAX, ROWS_MAX, Pack, adopt
@@ -20,13 +18,13 @@ if TYPE_CHECKING:
     from ...config import Config
 
 #: ``decode(data, at, config)``: the value after the type, and where it ends.
-Decode: TypeAlias = "Callable[[bytes, int, Config], tuple[Any, int]]"
+type Decode = Callable[[bytes, int, Config], tuple[Any, int]]
 #: ``encode(value, out, packing)``: appends the value's body and returns its type.
-Encode: TypeAlias = Callable[[Any, list[bytes], Packing], int]
+type Encode = Callable[[Any, list[bytes], Packing], int]
 #: From a packed string to its elements.
-Unpack: TypeAlias = Callable[[bytes], list[bytes]]
+type Unpack = Callable[[bytes], list[bytes]]
 #: ``is_large(rows, longest, total, config)``: whether a collection whose strings have at least these sizes is large.
-IsLarge: TypeAlias = "Callable[[int, int, int, Config], bool]"
+type IsLarge = Callable[[int, int, int, Config], bool]
 
 
 def read_large(kind: int, data: bytes, at: int, is_large: IsLarge, config: Config) -> tuple[Any, Any, int] | None:

@@ -141,7 +141,7 @@ cdef class Writer:
         for node in nodes:
             put_key_of_node(&self.out, node.first)
             if not put_node(&self.out, &self.pack, node, self.compressed):
-                self.put_bytes(self.packing.blob(stream_codec.node_blob(node)))
+                self.put_bytes(self.packing.blob(stream_codec.node_blob(node, self.packing)))
         return 0
 
     def stream_steps(self, value, list nodes):
@@ -157,7 +157,7 @@ cdef class Writer:
         put_length(&self.out, len(nodes))
         if len(nodes) > STEP_NODES or value.groups or value.producers is not None:
             self.steps = self.stream_steps(value, nodes)
-            return stream_codec.type_for(value)
+            return stream_codec.type_for(value, self.packing)
         self.put_nodes(nodes)
         put_length(&self.out, value.length)
         put_id(&self.out, value.last_id)

@@ -7,8 +7,7 @@ first's, its values, and how many elements these were.
 Type 26 adds the idempotent producers after the groups; type 27 also has each group's released entries.
 """
 
-from __future__ import annotations
-
+from itertools import chain
 from struct import Struct
 from typing import TYPE_CHECKING, Any, Final
 
@@ -42,11 +41,23 @@ _DELIVERY: Final = Struct("<16sq")
 # ---- writing
 
 
-def type_for(value: StreamValue) -> int:
-    """The oldest type that holds this stream."""
+def type_for(value: StreamValue, packing: Packing) -> int:
+    """The oldest type that holds this stream.
+
+    A stream has no form but listpacks, and no back-length of a disputed element suits all servers. Unless the receiver
+    is known, such a stream gets the type of Redis 8.8, so that a server refuses it if it would crash at it.
+    """
     if any(group.released for group in value.groups.values()):
         return opcodes.STREAM_5
+    if not (packing.valkey or packing.long_back_lengths) and any(map(_has_disputed_element, value.nodes)):
+        return opcodes.STREAM_5
     return opcodes.STREAM_2 if value.producers is None else opcodes.STREAM_4
+
+
+def _has_disputed_element(node: Node) -> bool:
+    if node.size < listpack.DISPUTED_MIN or not node.count:
+        return False
+    return any(map(listpack.is_disputed, chain(node.fields, *map(node.words_of, node.entries()))))
 
 
 def encode(value: StreamValue, out: list[bytes], packing: Packing) -> int:
@@ -54,13 +65,13 @@ def encode(value: StreamValue, out: list[bytes], packing: Packing) -> int:
     nodes = [node for node in value.nodes if node.count]
     out.append(length_bytes(len(nodes)))
     for node in nodes:
-        out += (SHORT_HEADS[_ID_BYTES], node.first.to_bytes(_ID_BYTES), packing.blob(node_blob(node)))
+        out += (SHORT_HEADS[_ID_BYTES], node.first.to_bytes(_ID_BYTES), packing.blob(node_blob(node, packing)))
     return encode_after_nodes(value, out, packing)
 
 
 def encode_after_nodes(value: StreamValue, out: list[bytes], packing: Packing) -> int:
     """Append the stream's counters, groups and producers, and return its type."""
-    kind = type_for(value)
+    kind = type_for(value, packing)
     out += (length_bytes(value.length), *_id(value.last_id), *_id(value.first_id), *_id(value.max_deleted_id))
     out += (length_bytes(value.entries_added), length_bytes(len(value.groups)))
     for name, group in value.sorted_groups():
@@ -75,7 +86,7 @@ def _id(id: int) -> tuple[bytes, bytes]:
     return length_bytes(id >> SEQ_BITS), length_bytes(id & SEQ_MASK)
 
 
-def node_blob(node: Node) -> bytes:
+def node_blob(node: Node, packing: Packing) -> bytes:
     """A node as Redis's listpack."""
     if type(node.data) is listpack.Listpack:
         return node.data
@@ -97,6 +108,8 @@ def node_blob(node: Node) -> bytes:
             parts += (same, ms, step)
             parts += entries(raw[2:])
             parts.append(size)
+    if node.size >= listpack.DISPUTED_MIN and not packing.long_back_lengths:
+        parts = list(map(listpack.with_short_back_length, parts))
     return listpack.wrap(parts, len(parts))
 
 

@@ -4,8 +4,6 @@
 steps between requests, or slot by slot before each slot's first change. ``Snapshot`` puts the whole file together.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from errno import EINVAL
 from functools import partial
@@ -14,6 +12,7 @@ from struct import Struct
 from typing import TYPE_CHECKING, Final
 
 from ...extensions import is_compiled
+from ...keyspace.eviction import Policy
 from ...keyspace.key_usage import LFU_START, Frequency, Recency
 from . import opcodes
 from .faults import SaveError
@@ -45,9 +44,7 @@ class RdbWriter:
     def __init__(self, config: Config, now: int, chunk: int = CHUNK, *, valkey: bool = False) -> None:
         self._chunk = chunk
         self._packing = Packing.of(config, valkey=valkey)
-        policy = str(config.maxmemory_policy)
-        self._idle = policy.endswith(("lru", "lrm"))
-        self._freq = policy.endswith("lfu")
+        self._policy = Policy.named(str(config.maxmemory_policy))
         self._decay = config.lfu_decay_time
         self._clock = now // 1000
 
@@ -60,12 +57,12 @@ class RdbWriter:
         return write_slot(database.values[slot], self._packing, self._marks(database, slot), CHUNK, blessed)
 
     def _marks(self, database: Database, slot: int) -> UsageMarks | None:
-        if not (self._idle or self._freq):
+        if not self._policy.ranks_by_use:
             return None
-        usage = database.usage
-        is_valid = isinstance(usage, Recency if self._idle else Frequency) and slot not in usage.stale
+        usage, by_idle_time = database.usage, self._policy.order == "lru"
+        is_valid = isinstance(usage, Recency if by_idle_time else Frequency) and slot not in usage.stale
         fresh = usage.fresh() if usage is not None and is_valid else 0
-        if self._idle:
+        if by_idle_time:
             return UsageMarks(opcodes.IDLE, max(0, self._clock - database.access[slot]), fresh, 0)
         return UsageMarks(opcodes.FREQ, LFU_START, fresh, self._decay)
 
@@ -174,7 +171,7 @@ class Snapshot:
 
     def _body(self) -> Iterator[bytes]:
         version = version_for(self._databases, valkey=self._valkey)  # It may visit many keys, so the child does it.
-        writer = self._new_writer(valkey=version == opcodes.VERSION_VALKEY)
+        writer = self._new_writer(valkey=self._valkey and version in (opcodes.VERSION_WRITTEN, opcodes.VERSION_VALKEY))
         yield opening(version, *self._head)
         yield from self._module_data
         for database in self._databases:

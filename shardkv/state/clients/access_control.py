@@ -4,8 +4,6 @@ Requests of an unrestricted user skip all of this (see ``Session.restricted``). 
 other users by ``rights.patterns_for``; every refusal is decided here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
@@ -15,11 +13,11 @@ from ...acl.log import RefusalLog
 from ...acl.selector import Reason
 from ...acl.user import User
 from ...acl.users import DEFAULT, Users
-from ...config.quoting import to_bytes
 from ...declaration.rights import channels_of, keys_of, refusal_text
 from ...declaration.spec import Command
 from ...errors import ReplyError
 from ...pubsub.channels import ChannelKind, own_names
+from ...utf8 import to_bytes
 from ..batch_time import BatchTime
 from ..call import Call
 from .client_info import client_line
@@ -59,6 +57,7 @@ class Access:
             self.users.declare(line, declared, roles)
         for user in declared.values():
             self.users.settle(user)
+        self.keep_given_password()
         self.log = RefusalLog()
         self.denied = dict.fromkeys((Reason.AUTH, Reason.COMMAND, Reason.KEY, Reason.CHANNEL, Reason.TLS_CERT), 0)
 
@@ -110,16 +109,17 @@ class Access:
         """Whether a client is authenticated, or the default user needs no password."""
         return session.authenticated or self.users.default.is_passwordless
 
-    def admits(self, login: tuple[bytes, bytes] | None, command: Command, words: list[bytes]) -> bool:
-        """Whether a caller without a session, such as a metrics scraper, may run a request. ``login`` is a name and a
-        password, or None for the default user. Denials are counted."""
+    def user_of(self, login: tuple[bytes, bytes] | None) -> User | None:
+        """The user of a caller without a session, such as a metrics scraper. ``login`` is a name and a password, or
+        None for the default user. Denials are counted."""
         if login is None:
-            user = self.users.default if self.users.default.is_passwordless else None
-        else:
-            user = self.users.authenticated(*login)
-            self.denied[Reason.AUTH] += user is None
-        if user is None:
-            return False
+            return self.users.default if self.users.default.is_passwordless else None
+        user = self.users.authenticated(*login)
+        self.denied[Reason.AUTH] += user is None
+        return user
+
+    def admits(self, user: User, command: Command, words: list[bytes]) -> bool:
+        """Whether such a caller may run a request. Denials are counted."""
         allowed = user.unrestricted or self.refusal(user, command, words) is None
         self.denied[Reason.COMMAND] += not allowed
         return allowed
@@ -210,6 +210,7 @@ class Access:
         """Replace all users. Clients of deleted users and subscribers that have lost a channel are closed. Other
         clients continue as the new user of the same name."""
         self.users.replace(users)
+        self.keep_given_password()
         for session in self._connected():
             if session.user is None:
                 continue
@@ -230,6 +231,11 @@ class Access:
         """``requirepass`` was changed."""
         self.users.set_default_password(password)
         self._refresh()
+
+    def keep_given_password(self) -> None:
+        """No file makes ``requirepass`` void. One that gives the default user another password takes precedence."""
+        if self._config.requirepass and self.users.default.needs_no_password:
+            self.users.set_default_password(self._config.requirepass)
 
     def _end_subscribers(self, sessions: Iterable[Session]) -> None:
         for session in sessions:

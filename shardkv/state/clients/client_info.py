@@ -1,11 +1,9 @@
 """A client as CLIENT LIST and ACL LOG describe it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
-from ...config.quoting import to_text
 from ...resp.sizes import request_size
+from ...utf8 import to_bytes, to_text
 from ..call import Call
 from ..session import SESSION_BYTES, Session
 
@@ -36,7 +34,7 @@ def client_line(ctx: Call, session: Session) -> bytes:
         f"redir={-1 if tracking is None else tracking.redirect} resp={3 if session.resp3 else 2} "
         f"lib-name={session.library_name.decode()} lib-ver={session.library_version.decode()}"
     )
-    return line.encode("utf-8", "surrogateescape")
+    return to_bytes(line)
 
 
 def flags_of(session: Session) -> str:

@@ -3,10 +3,9 @@
 A replica waits for its primary's deletions. The exception is keys that clients of a writable replica gave an expiry.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import islice
+from math import inf
 from typing import TYPE_CHECKING, Final
 
 from ...config import Config
@@ -177,15 +176,24 @@ class Expiring:
 
     @property
     def has_work(self) -> bool:
-        """Whether ``step`` could find anything to do."""
-        return self.has_deadlines or self.owes_visits or any(each.extended for each in self._databases.opened)
+        """Whether ``step`` could find anything to do, now or later."""
+        return self._has_deadlines or self.owes_visits or any(each.extended for each in self._databases.opened)
 
     @property
-    def has_deadlines(self) -> bool:
-        """Whether this node has keys or fields that it must expire itself."""
+    def _has_deadlines(self) -> bool:
         if self._readiness.is_replica:
             return bool(self.remembered)
         return any(each.expiring or each.hash_times for each in self._databases.opened)
+
+    def seconds_to_next(self, now: int) -> float:
+        """How long no key or field expires that this node must delete itself, unless the data change."""
+        if self.owes_visits or (self._readiness.is_replica and self.remembered):
+            return 0.0
+        if not self._has_deadlines:
+            return inf
+        times = [cycle.next_due for cycle in self.cycles.values()]
+        times += [each.hash_times.next or 0 for each in self._databases.opened if each.hash_times]
+        return max(0.0, (min(times) + 1 - now) / 1000)
 
     def step(self, now: int, budget_seconds: float) -> bool:
         """One bounded step over all databases (``now`` in Unix milliseconds). True if there is more to do at once."""

@@ -1,10 +1,8 @@
 """The histograms of INFO keysizes. Writes keep no counts: the keys are walked when INFO asks."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
@@ -15,7 +13,7 @@ from ..batch_time import BatchTime
 from .databases import Databases
 
 #: By database and type: how many keys have a size of each bit length.
-Histograms: TypeAlias = dict[tuple[int, str], dict[int, int]]
+type Histograms = dict[tuple[int, str], dict[int, int]]
 
 _KINDS: Final[dict[type, str]] = {
     **dict.fromkeys((bytes, bytearray, int), "strings_sizes"),

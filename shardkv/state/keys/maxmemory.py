@@ -5,8 +5,6 @@ LFU policies record accesses (``keyspace/key_usage.py``). Exceeding the limit ma
 ``relieve`` evicts keys before the next request. If it cannot, only the requests that it refuses leave the fast path.
 """
 
-from __future__ import annotations
-
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
@@ -83,16 +81,11 @@ class MemoryLimit:
         known = (config.maxmemory, config.maxmemory_policy, self._readiness.loading, exempt)
         if known == self._known:
             return
-        has_loaded = bool(self._known) and self._known[2] and not self._readiness.loading
         self._known = known
         policy = Policy.named(str(config.maxmemory_policy))
         self._evicting.set_policy(policy)
         self.refuses_only = False
-        kind = policy.order if policy.order == "lfu" or (policy.order == "lru" and config.maxmemory) else ""
-        kind = "lrm" if policy.writes_only else kind
-        if has_loaded:
-            for database in self._databases.opened:
-                database.expect_unstamped()
+        kind = "lfu" if policy.order == "lfu" else "lrm" if policy.writes_only else "lru"
         if kind != self._usage_kind:
             self._usage_kind = kind
             for database in self._databases.opened:
@@ -105,18 +98,16 @@ class MemoryLimit:
         """A database is used for the first time, or under another policy."""
         database.track_usage(self._new_usage())
 
-    def _new_usage(self) -> Usage | None:
-        """An access tracker for one database, if the policy needs one."""
+    def _new_usage(self) -> Usage:
+        """An access tracker for one database. Every policy but LFU and LRM keeps the time of each key's last use."""
         if self._usage_kind == "lfu":
             return Frequency(self._time, self._config, self._rng)
-        if self._usage_kind == "lrm":
-            return Modification(self._time)
-        return Recency(self._time) if self._usage_kind == "lru" else None
+        return Modification(self._time) if self._usage_kind == "lrm" else Recency(self._time)
 
     @property
     def _is_stamping(self) -> bool:
         """Whether keys wait for their first stamp."""
-        if not self._usage_kind or self._readiness.loading:
+        if self._readiness.loading:
             return False
         return any(database.usage is not None and database.usage.unstamped for database in self._databases.opened)
 

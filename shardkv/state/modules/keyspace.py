@@ -1,11 +1,9 @@
 """A service's access to the node."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from ...cluster.topology.nodes import ALL_SLOTS, ranges_of
 from ...config import Config
@@ -25,8 +23,6 @@ from ..session import Session
 from ..sharding.sharding import Sharding
 from ..world import World
 from .shards import replies_of, send_to_shards
-
-T = TypeVar("T", bound=Table)
 
 #: ``scan`` returns about this many keys at a time.
 _SCAN_COUNT: Final = 32
@@ -243,7 +239,7 @@ class Keyspace:
         """Whether ``size`` more bytes fit under ``maxmemory``, after eviction if the policy allows it."""
         return self._memory.has_room(size)
 
-    def options(self, table: type[T]) -> T:
+    def options[T: Table](self, table: type[T]) -> T:
         """The current values of a module's options."""
         return cast("T", self._config)
 

@@ -4,11 +4,9 @@ A node runs ``step`` between requests. An engine without a node has no idle time
 before a command uses a service.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from ...persist.rdb.events import ModuleAux
 from ...persist.rdb.faults import Short
@@ -22,8 +20,6 @@ from ..readiness import Readiness
 from ..world import World
 from .keyspace import Keyspace
 from .service import Service
-
-T = TypeVar("T")
 
 #: Changed keys delivered between two time checks.
 _BATCH: Final = 32
@@ -95,7 +91,7 @@ class Services:
         self._running = {kind: kept for kind, kept in self._running.items() if self._owners.get(kind) != module}
         self.configure_feed()
 
-    def _each(self, call: Callable[[Service], T]) -> list[T]:
+    def _each[T](self, call: Callable[[Service], T]) -> list[T]:
         results = []
         for service in list(self._running.values()):
             try:

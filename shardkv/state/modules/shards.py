@@ -8,11 +8,9 @@ While a slot is open, MIGRATE can move a key between the replies of two nodes. A
 ``_SHARDPAUSE``, which holds MIGRATE back, and it is valid if no node has sent a key from the first round to the second.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Sequence
 from operator import attrgetter
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from hiredis import Reader
 
@@ -36,7 +34,7 @@ LONGEST_PAUSE_MS: Final = 64_000
 PAUSE_IN_TRANSIT: Final = -1
 PAUSE_REFUSED: Final = -2
 
-_Requests: TypeAlias = Sequence[Sequence[bytes]]
+type _Requests = Sequence[Sequence[bytes]]
 
 
 class _Answer(NamedTuple):

@@ -1,9 +1,7 @@
 """Commands that take long or need other shards are generators, run by ``Context.run_steps``."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Sequence
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 
 class AskShards:
@@ -26,4 +24,4 @@ class Checkpoint:
 CHECKPOINT: Final = Checkpoint()
 
 #: A bare ``yield`` lets other clients be served. The generator returns the reply.
-Steps: TypeAlias = Generator[AskShards | Checkpoint | None, Any, Any]
+type Steps = Generator[AskShards | Checkpoint | None, Any, Any]

@@ -5,8 +5,6 @@ instead, so that it never appears inside the reply of a transaction. Nothing tha
 follows, as after an eviction between two commands, it is sent at the end of the round at the latest.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import filterfalse
@@ -152,6 +150,8 @@ class Messages:
     ) -> int:
         if skipped is not None:
             sessions = [*filterfalse(skipped, sessions)]
+        if items[-2].startswith(b"__"):
+            sessions = [session for session in sessions if session.may_hear(items[-2], items[-1])]
         forms: dict[bool, bytes] = {}
         for session in sessions:
             data = forms.get(session.resp3)

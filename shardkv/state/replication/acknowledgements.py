@@ -1,18 +1,16 @@
 """Acknowledgements from replicas, and the clients that wait for them (WAIT, WAITAOF)."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from ...cluster.quorum.in_sync import Copy
 from ...errors import ReplyError
-from ...persist.aof.synced import SyncedWrites
 from ...replication.primary import NO_AOF
 from ..batch_time import BatchTime
 from ..statistics.stats import Stats
 from .downstream import Downstream
 from .failover import Failover
 from .full_sync import Synchronizing
+from .synced_writes import SyncedWrites
 
 if TYPE_CHECKING:
     from ..observers.blocking import BlockedClients

@@ -1,19 +1,17 @@
 """The replication stream to this node's replicas. Without a backlog it is not registered as a sink, and adds no cost to
 writes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import inf
 from typing import TYPE_CHECKING
 
+from ...cluster.clients.routing import CLUSTER_DOWN_BECAUSE
 from ...cluster.quorum.in_sync import AwaitCopies, Copy, CopyState
 from ...cluster.topology.nodes import FAIL
 from ...config import Config
 from ...errors import ReplyError
 from ...extensions import SharedField
 from ...keyspace.database import Database
-from ...persist.aof.synced import FSYNC_REQUEST
 from ...replication.history import History
 from ...replication.primary import Primary, Replica, Rules
 from ...replication.stream import GETACK
@@ -21,6 +19,7 @@ from ..batch_time import BatchTime
 from ..client_pause import FOREVER, Reason
 from ..clients.sessions import Sessions
 from ..command_lookup import Names
+from ..late_modules import quorum_replies
 from ..readiness import CheckReason, Readiness
 from ..session import Session
 from ..sharding.sharding import Sharding
@@ -28,6 +27,7 @@ from ..statistics.stats import Stats
 from ..world import World
 from .propagation import Propagation
 from .quorum_acks import QuorumAcks
+from .synced_writes import FSYNC_REQUEST
 from .transport import NoTransport, Transport
 
 if TYPE_CHECKING:
@@ -261,7 +261,9 @@ class Downstream:
         refusal = self.quorum_acks.order.refusal
         if not refusal or self._readiness.is_replica or self._readiness.loading:
             return None
-        return ReplyError(f"NOREPLICAS durability quorum cannot be met now: {refusal}.")
+        if refusal == quorum_replies.TOO_FEW_REPLICAS:
+            return ReplyError(f"NOREPLICAS durability quorum cannot be met now: {refusal}.")
+        return ReplyError(CLUSTER_DOWN_BECAUSE.format(refusal))
 
 
 def replica_name(replica: Replica) -> str:

@@ -4,8 +4,6 @@ Writes are paused until the target, or any replica if none was named, has caught
 and sends PSYNC FAILOVER. Until that succeeds, the failover can be aborted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
@@ -106,7 +104,8 @@ class Failover:
             return  # MIGRATE has yet to delete its keys
         offset = self._downstream.history.offset
         for replica in self._downstream.primary.replicas.values():
-            wanted = self._target is None or self._matches(replica, self._target)
+            # A replica without a port, such as an import, cannot take over.
+            wanted = replica.port != 0 if self._target is None else self._matches(replica, self._target)
             if wanted and replica.phase is Phase.ONLINE and replica.acked == offset:
                 caught_up = (replica.shown_address, replica.port)
                 self._hand_over(caught_up, f"Failover target {_shown(caught_up)} is synced, failing over.")

@@ -1,12 +1,11 @@
 """Partial and full resynchronization, on the primary's side."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from ...config import Config
 from ...errors import ReplyError
+from ...releases import REFUSAL
 from ...resp.replies import NO_REPLY
 from ..batch_time import BatchTime
 from ..clients.sessions import Sessions
@@ -19,6 +18,8 @@ if TYPE_CHECKING:
     from ...replication.primary import Replica, Snapshot
     from ..session import Session
 
+_QUIET_MS: Final = 60_000
+
 
 class Synchronizing:
     """Answers PSYNC and SYNC. The counters are for INFO."""
@@ -27,6 +28,7 @@ class Synchronizing:
         "_config",
         "_downstream",
         "_is_stale",
+        "_quiet_until",
         "_readiness",
         "_sessions",
         "_sharding",
@@ -56,11 +58,21 @@ class Synchronizing:
         self._sharding = sharding
         self._downstream = downstream
         self._is_stale = is_stale
+        self._quiet_until = 0  #: until then, no further outdated replica is logged
         self.reset_stats()
 
     def reset_stats(self) -> None:
         """Reset the counters."""
         self.full = self.partial = self.refused = 0
+
+    def refuse_outdated(self, session: Session) -> None:
+        """Raise ReplyError for a replica of a release that is too old. It tries again each second."""
+        if session.replica is None or not session.replica.is_outdated:
+            return
+        if self._time.now >= self._quiet_until:
+            self._quiet_until = self._time.now + _QUIET_MS
+            self._world.log("warning", f"Refusing the replica {replica_name(session.replica)}: {REFUSAL}")
+        raise ReplyError(f"ERR {REFUSAL}")
 
     def synchronize(self, session: Session, replication_id: str | None, offset: int) -> Any:
         """PSYNC, or SYNC if ``replication_id`` is None: continue from ``offset`` or wait for a snapshot. Raises

@@ -1,29 +1,26 @@
-"""Replies that wait until the writes that they could reveal are safe (``durability quorum``).
+"""Replies that wait until the writes that they could reveal are safe: on the in-sync replicas (``durability quorum``),
+and on this node's disk (``appendfsync always``). A reply has an offset for the replicas and a period for the disk.
 
 Output waits for all writes before it, unless it is known to reveal less. The reply to a read of named keys waits for
 the last write to those keys (``key_scopes.py``, ``recent_writes.py``), and the reply to PING waits for nothing. No
 output overtakes earlier output for the same client. Output that waits for all writes overtakes none at all, so an
 invalidation still follows the reply that it invalidates, also on another connection.
 
-A reply leaves the queue in one of two ways: ``QuorumAcks.release`` allows it, or it is abandoned and its client is
+A reply leaves the queue in one of two ways: the replicas and the disk allow it, or it is abandoned and its client is
 disconnected. A change of the node's state releases nothing. It only decides whether *later* replies wait: once key
 commands are refused, none of them can expose a write. Times are monotonic seconds.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from itertools import groupby
-from typing import Final, Generic, TypeVar
 
 from ...cluster.quorum.in_sync import AwaitCopies
 from ...extensions import SharedField
 from ...resp.encoder import LARGE
 from .quorum_acks import QuorumAcks
-
-#: In place of an offset: the output need not wait.
-AT_ONCE: Final = -1
+from .recent_writes import AT_ONCE
+from .synced_writes import SyncedWrites
 
 
 class Recipient:
@@ -91,87 +88,149 @@ def revealed_in(out: list[bytes]) -> list[bytes] | None:
     return keys
 
 
-Client = TypeVar("Client", bound=Recipient)
-
-
-class HeldReplies(Generic[Client]):
+class HeldReplies[Client: Recipient]:
     """One queue serves all clients. The caller passes all writes to the replicas before it asks."""
 
-    __slots__ = ("acks", "queue")
+    __slots__ = ("acks", "queue", "synced")
 
-    def __init__(self, acks: QuorumAcks) -> None:
+    def __init__(self, acks: QuorumAcks, synced: SyncedWrites) -> None:
         self.acks = acks
-        #: an offset, a time, and the replies of that time that wait for that offset; sorted by offset, then by age
-        self.queue: deque[tuple[int, float, list[tuple[Client, bytes]]]] = deque()
+        self.synced = synced
+        #: an offset, a time, the replies of that time that wait for that offset, and the period that they wait for;
+        #: sorted by offset, then by age
+        self.queue: deque[tuple[int, float, list[tuple[Client, bytes]], int]] = deque()
 
     def may_send(self, now: float) -> bool:
         """Whether all output that was made by now can be sent at once, whatever it reveals."""
-        return not self.queue and (not self.acks.holds or self.acks.release(self.acks.written, now))
+        return not self.queue and self.synced.awaited == AT_ONCE and self._replicas_have_all(now)
+
+    def _replicas_have_all(self, now: float) -> bool:
+        if self.queue and self.queue[-1][0] != AT_ONCE:
+            return False
+        return not self.acks.holds or self.acks.release(self.acks.written, now)
+
+    def awaited(self, client: Client, keys: list[bytes] | None, now: float) -> tuple[int, int] | None:
+        """The offset and the period that a client's next output has to wait for, or None if it can be sent at once. The
+        output can reveal these keys, or any if they are None."""
+        offset, period = self.awaited_offset(client, keys, now), self.synced.awaited
+        if period != AT_ONCE and not self.synced.could_reveal(keys):
+            period = AT_ONCE
+        is_behind_others = client.held or (keys is None and self.queue and self.queue[0][0] == AT_ONCE)
+        return (offset, period) if is_behind_others or offset != AT_ONCE or period != AT_ONCE else None
 
     def awaited_offset(self, client: Client, keys: list[bytes] | None, now: float) -> int:
-        """The offset that a client's next output has to wait for, or ``AT_ONCE``. The output can reveal these keys, or
-        any if they are None."""
+        """The offset of ``awaited``, or ``AT_ONCE``."""
         acks = self.acks
         if keys == [] or acks.order.refusal:
             return client.awaits if client.held else AT_ONCE
         if keys is None or not acks.holds:
-            return AT_ONCE if not client.held and self.may_send(now) else acks.written
+            return AT_ONCE if self._replicas_have_all(now) else acks.written
         offset = acks.last_write(keys)
         if client.held:
             return max(offset, client.awaits)
         return AT_ONCE if acks.release(offset, now) else offset
 
-    def keep(self, client: Client, data: bytes, offset: int, now: float) -> None:
-        """Hold output for its ``awaited_offset``."""
+    def keep(self, client: Client, data: bytes, offset: int, now: float, period: int = AT_ONCE) -> None:
+        """Hold output for what is ``awaited``."""
         client.held += len(data)
         client.awaits = offset
         queue, at = self.queue, len(self.queue)
         while at and queue[at - 1][0] > offset:
             at -= 1
-        if at and queue[at - 1][:2] == (offset, now):
+        if at and queue[at - 1][:2] == (offset, now) and queue[at - 1][3] == period:
             queue[at - 1][2].append((client, data))
         else:
-            queue.insert(at, (offset, now, [(client, data)]))
+            queue.insert(at, (offset, now, [(client, data)], period))
 
     def pieces(self) -> Iterator[bytes]:
         """All output that is held."""
-        return (data for _, _, replies in self.queue for _, data in replies)
+        return (data for _, _, replies, _ in self.queue for _, data in replies)
+
+    def _is_safe(self, offset: int, made: float, period: int) -> bool:
+        return period <= self.synced.safe and (offset == AT_ONCE or self.acks.release(offset, made))
 
     def due(
         self, count: Callable[[int, float, list[tuple[Client, bytes]]], None] = lambda *_: None
     ) -> Iterator[tuple[Client, bytes]]:
-        """Remove and yield the replies that are safe now. ``count`` gets each entry of the queue that has some."""
+        """Remove and yield the replies that are safe now. ``count`` gets those that have waited for replicas."""
         queue = self.queue
-        while queue and self.acks.release(queue[0][0], queue[0][1]):
-            count(*queue[0])
-            for client, data in queue.popleft()[2]:
+        while queue and self._is_safe(queue[0][0], queue[0][1], queue[0][3]):
+            offset, made, replies, _ = queue.popleft()
+            if offset != AT_ONCE:
+                count(offset, made, replies)
+            for client, data in replies:
                 client.held -= len(data)
                 yield client, data
+
+    def due_despite_disk(self) -> Iterator[tuple[Client, bytes]]:
+        """``due`` while the disk is failing: replies overtake those of other clients that wait for it. Call this once
+        all output of a round is held. Later output does not wait for the disk, because it has passed the gates."""
+        self.synced.awaited = AT_ONCE
+        waiting: set[Client] = set()
+        due: list[tuple[Client, bytes]] = []
+        for offset, made, replies, period in self.queue:
+            if not self._is_safe(offset, made, period):
+                waiting.update(client for client, _ in replies)
+            due += [each for each in replies if each[0] not in waiting]
+            replies[:] = [each for each in replies if each[0] in waiting]
+        self._remove({})
+        for client, data in due:
+            client.held -= len(data)
+            yield client, data
 
     def take_early(self, client: Client, received: float) -> list[bytes]:
         """Remove and return a client's replies if they are safe, given that all its requests had been received by this
         time. They may have been made after the lease had ended."""
-        if not client.held or not self.acks.release(client.awaits, received):
+        own = [(period, data) for _, _, replies, period in self.queue for each, data in replies if each is client]
+        if not own or not self._is_safe(client.awaits, received, max(period for period, _ in own)):
             return []
-        taken = [data for _, _, replies in self.queue for recipient, data in replies if recipient is client]
         self._remove({client: None})
-        return taken
+        return [data for _, data in own]
 
     def abandoned_by(self, order: AwaitCopies, now: float, unanswered: Callable[[], Iterable[Client]]) -> list[Client]:
         """The clients that must get no further byte if this order applies. ``unanswered`` returns those whose replies
         have not come here yet, or whose requests are still running. After a refusal those replies would not wait."""
-        if not (order.abandon or (order.refusal and self.acks.holds)) or self.may_send(now):
+        if not (order.abandon or (order.refusal and self.acks.holds)):
             return []
-        queue = self.queue
-        waiting = [client for _, _, replies in queue for client, _ in replies] if order.abandon else []
-        lost = dict.fromkeys([*waiting, *unanswered()])
+        # A failing disk can hold a client for ever, while another node would serve it.
+        stranded = self.abandoned_by_disk() if order.abandon and self.synced.is_failing else []
+        return list(dict.fromkeys([*stranded, *self._abandoned_by_replicas(order, now, unanswered)]))
+
+    def _abandoned_by_replicas(
+        self, order: AwaitCopies, now: float, unanswered: Callable[[], Iterable[Client]]
+    ) -> list[Client]:
+        if self.synced.is_behind:
+            self._await_only_disk()
+        if self._replicas_have_all(now):
+            return []
+        waiting = [client for offset, _, replies, _ in self.queue if offset != AT_ONCE for client, _ in replies]
+        lost = dict.fromkeys([*(waiting if order.abandon else ()), *unanswered()])
+        self._remove(lost)
+        return list(lost)
+
+    def _await_only_disk(self) -> None:
+        """Free the first replies from their offsets, as far as the replicas allow them. No order can undo that."""
+        entries, is_allowed = list(self.queue), True
+        self.queue.clear()
+        for offset, made, replies, period in entries:
+            is_allowed = is_allowed and self._is_safe(offset, made, AT_ONCE)
+            self.queue.append((AT_ONCE if is_allowed else offset, made, replies, period))
+            for client, _ in replies:
+                client.awaits = self.queue[-1][0]
+
+    def abandoned_by_disk(self) -> list[Client]:
+        """The clients that must get no further byte, because the writes that are not on disk now never will be."""
+        safe = self.synced.safe
+        lost = dict.fromkeys(client for _, _, replies, period in self.queue if period > safe for client, _ in replies)
         self._remove(lost)
         return list(lost)
 
     def _remove(self, clients: dict[Client, None]) -> None:
         queue = self.queue
-        kept = [(offset, made, [each for each in replies if each[0] not in clients]) for offset, made, replies in queue]
+        for _, _, replies, _ in queue:
+            replies[:] = [each for each in replies if each[0] not in clients]
+        kept = [entry for entry in queue if entry[2]]
         queue.clear()
-        queue.extend(entry for entry in kept if entry[2])
+        queue.extend(kept)
         for client in clients:
             client.held = 0

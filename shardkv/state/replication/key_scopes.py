@@ -5,15 +5,13 @@ only makes a reply wait for more than it has to. A command without a scope (None
 answer for every command that no rule here knows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from ...declaration.flags import Flags
 from ...declaration.spec import Command
 
-LookUp: TypeAlias = Callable[[list[bytes]], Command | None]
+type LookUp = Callable[[list[bytes]], Command | None]
 
 
 class Scope(NamedTuple):

@@ -8,26 +8,25 @@ A *sink* gets a command with its database (None for MULTI and EXEC) and emits it
 also get commands that change no data, such as PUBLISH: replicas do, the AOF does not.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from hiredis import Reader
 
 from ...extensions import SharedField
 from ...keyspace.database import Database
 from ...persist.aof.records import Recorder
-from ...persist.aof.synced import SyncedWrites
 from ...replication.history import History
 from ...resp.request_bytes import pack_request
 from ..call import Call
+from .key_scopes import LookUp
+from .synced_writes import SyncedWrites
 
 if TYPE_CHECKING:
     from ..keys.databases import Databases
     from ..session import Session
 
-Sink: TypeAlias = Callable[[Database | None, list[bytes]], None]
+type Sink = Callable[[Database | None, list[bytes]], None]
 
 #: Propagation targets, as the bits of redis.set_repl.
 AOF, REPLICAS, EVERYBODY = 1, 2, 3
@@ -56,7 +55,7 @@ class Propagation:
         "synced",
     )
 
-    def __init__(self, history: History, databases: Databases) -> None:
+    def __init__(self, history: History, databases: Databases, look_up: LookUp) -> None:
         self._history = history
         self._databases = databases
         self.sinks: list[Sink] = []
@@ -64,7 +63,7 @@ class Propagation:
         self.stream_sink: SharedField[Sink | None] = None  #: the one that feeds the replication stream
         self.migration_sink: Sink | None = None  #: the one that follows the writes to migrating slots
         self.recorder: SharedField[Recorder | None] = None  #: the AOF's, if its ``take`` is among the sinks
-        self.synced: SharedField[SyncedWrites] = SyncedWrites(lambda: history.offset)
+        self.synced: SharedField[SyncedWrites] = SyncedWrites(lambda: history.offset, look_up)
         #: optional functions of sinks, for many encoded commands in one database
         self.encoded: dict[Sink, Callable[[Database, bytes], None]] = {}
         self.audience: SharedField[int] = EVERYBODY  #: the current targets; see redis.set_repl

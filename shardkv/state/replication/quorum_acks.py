@@ -7,8 +7,6 @@ names the in-sync replicas in ``AwaitCopies``.
 ``engine/fast_path/quorum.pyx`` has the same comparison, compiled. Times are monotonic seconds.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable
 from math import inf
@@ -145,8 +143,14 @@ class QuorumAcks:
 
     def allows_read(self, keys: list[bytes] | None, now: float) -> bool:
         """Whether a read of these keys, or of any if they are None, may run and be answered in spite of a refusal."""
-        if not self.order.allows_reads or now >= self.order.until:
-            return False
+        return self.order.allows_reads and now < self.order.until and self._release_read(keys)
+
+    def allows_stale_read(self, keys: list[bytes] | None) -> bool:
+        """The same for a read that needs no lease."""
+        return self.order.allows_stale_reads and self._release_read(keys)
+
+    def _release_read(self, keys: list[bytes] | None) -> bool:
+        """Whether a read reveals no write that is in doubt. If so, it is recorded as answered."""
         (written, recent), safe = self._in_doubt, max(self.released, self.safe)
         offset = recent.last_write(keys, safe) if keys else written
         if offset <= safe:

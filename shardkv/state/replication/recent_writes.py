@@ -2,12 +2,10 @@
 
 The offsets come from the replication stream itself, which has every change that a replica must have: also expiry,
 eviction and the effects of scripts. The stream is only parsed when a read asks, so writes pay nothing for it. Every
-shortcut here errs on the side of a later offset.
+shortcut here errs on the side of a later offset. ``synced_writes.py`` follows the AOF in the same way.
 
 ``engine/fast_path/quorum.pyx`` has the same steps, compiled.
 """
-
-from __future__ import annotations
 
 from array import array
 from binascii import crc32
@@ -21,6 +19,8 @@ from ...extensions import SharedField
 from ...replication.stream import GETACK
 from .key_scopes import LookUp, changed_by, keys_in
 
+#: In place of an offset or a period: nothing has to be waited for.
+AT_ONCE: Final = -1
 #: Entries of the table. Keys with the same hash share one, so a read sometimes waits for another key's write.
 TABLE_SIZE: Final = 16384
 #: Pieces of the stream that are kept unparsed. Older ones count as writes to all keys.

@@ -1,15 +1,11 @@
 """REDIRECT from a standalone replica to its primary, for clients that sent CLIENT CAPA redirect."""
 
-from __future__ import annotations
-
-from typing import TypeAlias
-
 from ...declaration.flags import Flags
 from ...declaration.spec import Command
 from ...errors import ReplyError
 from ..session import Session
 
-Endpoint: TypeAlias = tuple[str, int]
+type Endpoint = tuple[str, int]
 
 
 def belongs_to_primary(session: Session, command: Command) -> bool:

@@ -4,8 +4,6 @@ The protocol's state machines are in ``shardkv.replication``; this package conne
 Sockets, files and forks belong to the ``Transport``. An embedded engine has none, so it cannot serve replicas.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import PurePath
 from typing import TYPE_CHECKING, Final
@@ -14,6 +12,7 @@ from ...acl.node_login import login_of
 from ...config import Config
 from ...config.redaction import redact
 from ...errors import ReplyError
+from ...extensions import SharedField
 from ...persist.aof.marks import ResumePoint
 from ...replication.primary import (
     Drop,
@@ -25,6 +24,7 @@ from ...replication.primary import (
 from ...replication.replica import PAUSE, PAUSE_MAX, ReplicaLink, Settings, State, acknowledgement
 from ...replication.stream import PING
 from ...resp.request_bytes import pack_request
+from ...utf8 import to_bytes
 from ..batch_time import BatchTime
 from ..clients.clients import Clients
 from ..clients.sessions import Sessions
@@ -45,7 +45,7 @@ from .shutdown import Stopping
 from .upstream import Upstream
 
 if TYPE_CHECKING:
-    pass
+    from ...declaration.spec import Command
 
 
 #: The seconds before a replica in a cluster first repeats a refused handshake. Writes may be waiting for that replica.
@@ -57,6 +57,8 @@ _FORCED: Final = ReplyError(
 
 class Replication:
     """One node's replication. ``address`` is the primary that it follows, None for a primary."""
+
+    __slots__ = ("__dict__", "feed_in", "loaded")  # the fast path reads them by their offsets
 
     def __init__(
         self,
@@ -93,12 +95,14 @@ class Replication:
         self.address: Endpoint | None = None
         self.sibling = ""  #: the ID of the node at ``address``, while that is another replica of the same primary
         self.link: ReplicaLink | None = None
-        self.feed_in: Upstream | None = None
+        self.feed_in: SharedField[Upstream | None] = None
         self.restored = True  #: False until the data on disk are loaded
-        self.loaded: int | None = None  #: ``written`` of a primary that has yet to serve
+        self.loaded: SharedField[int | None] = None  #: ``written`` of a primary that has yet to serve
         self._restarted_at: ResumePoint | None = None  #: of the loaded data, until this node follows a primary
         self.copy_id = downstream.new_id()  #: identifies this node's copy of the data (``cluster.quorum.in_sync``)
-        self.is_preloaded = bool(config.preload_file)  #: that copy began with ``preload-file``
+        self.earlier_copies: tuple[str, ...] = ()  #: those that it has restored from a whole AOF
+        self.is_preloaded = False  #: that copy began with ``preload-file``
+        self._awaits_data = False  #: it has had no link since it became a replica, or since it discarded its data
         self.is_replacing = False  #: a full sync has discarded the last copy, and has not brought a new one
         self.sync_refusal = ""  #: why this replica has refused the last snapshot of its primary
         self.is_resync_ordered = False  #: CLUSTER RESYNC has overruled that refusal, until this primary's data arrive
@@ -118,7 +122,8 @@ class Replication:
 
     def configure(self) -> None:
         """Call after the role, the link's state or ``replica-serve-stale-data`` has changed."""
-        self._readiness.require_checks(CheckReason.STALE, self.stale and not self._config.replica_serve_stale_data)
+        refuses_reads = self._holds_back_reads or not self._config.replica_serve_stale_data
+        self._readiness.require_checks(CheckReason.STALE, self.stale and refuses_reads)
         self._keys.memory.configure()
 
     def _unpaused(self) -> None:
@@ -169,6 +174,20 @@ class Replication:
         return self.address is not None and not self.linked
 
     @property
+    def _holds_back_reads(self) -> bool:
+        """A given ``replica-serve-stale-data yes`` asks for replies before the first sync too, as in Redis."""
+        return self._awaits_data and not self._config.is_given(Config.replica_serve_stale_data)
+
+    def lacks_data_for(self, command: Command) -> bool:
+        """Whether this standalone replica would report each key as missing, because its primary's data have not
+        arrived. Scripts poll DBSIZE to wait for the data."""
+        if not self._holds_back_reads or self._readiness.loading:
+            return False
+        if not command.uses_data or command.is_write or command.name == "dbsize":
+            return False
+        return not any(database.size for database in self._keys.databases.opened)
+
+    @property
     def linked(self) -> bool:
         """Whether this node is a replica whose link is up."""
         return self.link is not None and self.link.state is State.CONNECTED
@@ -186,6 +205,7 @@ class Replication:
         connected until the replication ID changes or the data are replaced."""
         was_primary = self.address is None
         if was_primary:
+            self._awaits_data = self._sharding.cluster is None and not self.failover.in_progress
             self.flush()
             if self.restored:
                 self.history.known = True
@@ -233,7 +253,7 @@ class Replication:
             return
         self.address, self.sibling, self.sync_refusal, self.is_replacing = None, "", "", False
         self._remember(None)
-        self.link = None
+        self.link, self._awaits_data = None, False
         if self.feed_in is not None:
             self._clients.disconnect(self.feed_in.session)
             self.feed_in = None
@@ -264,7 +284,7 @@ class Replication:
             timeout=config.repl_timeout,
             user=user,
             password=password,
-            announce_ip=config.replica_announce_ip.encode("utf-8", "surrogateescape"),
+            announce_ip=to_bytes(config.replica_announce_ip),
             announce_port=config.replica_announce_port or (config.tls_port if config.tls_replication else config.port),
             primary=primary.encode(),
             tail_only=bool(self.sibling),
@@ -324,6 +344,7 @@ class Replication:
         """End this node's copy, whatever the reason. Call this before the data change: the cluster must no longer count
         on them, and no replica may continue from them."""
         self.copy_id, self.is_preloaded, self.loaded, self.sync_refusal = self.downstream.new_id(), False, None, ""
+        self.earlier_copies = ()
         self.history.known, self.history.written = False, 0
         self.downstream.disconnect_replicas()
         if self._sharding.cluster is not None:
@@ -332,7 +353,7 @@ class Replication:
     def replacing(self) -> None:
         """A full sync is about to replace all data. A FAILOVER has succeeded by then."""
         self.failover.succeeded()
-        self.is_replacing = True
+        self.is_replacing, self._awaits_data = True, self._sharding.cluster is None
         self.discard_copy()
 
     def mark_diverged(self) -> None:
@@ -352,7 +373,7 @@ class Replication:
 
     def online(self) -> None:
         """The link is up."""
-        self.sync_refusal, self.is_resync_ordered = "", False
+        self.sync_refusal, self.is_resync_ordered, self._awaits_data = "", False, False
         if self.feed_in is not None:
             self.feed_in.restart()
             self.feed_in.fsynced = self.downstream.transport.aof_offset()  # WAITAOF must learn that there is an AOF.
@@ -368,8 +389,21 @@ class Replication:
         self.configure()
 
     def acknowledge(self, offset: int) -> None:
-        """Answer REPLCONF GETACK."""
+        """Answer REPLCONF GETACK. If the answer must wait for the disk, ``acknowledge_fsync`` gives it."""
+        if self.propagation.synced.acknowledgeable(offset) == offset:
+            self._send_acknowledgement(offset)
+
+    def acknowledge_fsync(self) -> None:
+        """An fsync has ended that the primary waits for."""
+        self._send_acknowledgement(self.acknowledgeable)
+
+    def _send_acknowledgement(self, offset: int) -> None:
         self.downstream.transport.send_to_primary(acknowledgement(offset, self.downstream.transport.aof_offset()))
+
+    @property
+    def acknowledgeable(self) -> int:
+        """The offset that this replica may acknowledge now."""
+        return self.propagation.synced.acknowledgeable(self.history.offset)
 
     def announce_copy(self) -> None:
         """Identify this copy to the primary, under ``durability quorum``, once a restart would find it. After a full
@@ -381,7 +415,7 @@ class Replication:
             upstream.announced = True
             copy = f"{cluster.view.myself}/{self.copy_id}".encode()
             self.downstream.transport.send_to_primary(
-                pack_request((b"REPLCONF", b"ACK", b"%d" % self.history.offset, b"COPY", copy))
+                pack_request((b"REPLCONF", b"ACK", b"%d" % self.acknowledgeable, b"COPY", copy))
             )
 
     def disagreed(self, words: list[bytes], error: ReplyError) -> None:

@@ -5,8 +5,6 @@ out, or abandons the replies. Such an order removes the cause, so the wait is re
 monotonic seconds.
 """
 
-from __future__ import annotations
-
 from itertools import groupby
 from math import inf
 from operator import itemgetter
@@ -15,6 +13,7 @@ from typing import Any
 from ...observation.latency import LEASE_WAIT, QUORUM_WAIT
 from ..statistics.statistics import Statistics
 from .held_replies import HeldReplies
+from .recent_writes import AT_ONCE
 
 
 class ReplyWaits:
@@ -40,8 +39,8 @@ class ReplyWaits:
 
     def before_order(self, now: float) -> None:
         """Tell the latency monitor how long the oldest reply has waited so far."""
-        if self._queue and self._instruments.watches_latency:
-            offset, made, _ = min(self._queue, key=itemgetter(1))
+        if self._queue and self._queue[-1][0] != AT_ONCE and self._instruments.watches_latency:
+            made, offset = min((made, offset) for offset, made, _, _ in self._queue if offset != AT_ONCE)
             if made >= self._acks.order.until or self._acks.order.copies is None:
                 self._instruments.record_latency(LEASE_WAIT, now - made)
             else:

@@ -1,9 +1,7 @@
 """The checks before a command inside a script, in Redis's order (scriptCall)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Final, TypeAlias
+from typing import Final
 
 from ...config import Config
 from ...declaration.flags import Flags
@@ -13,13 +11,13 @@ from ...keyspace.slots import key_slot
 from ...scripting.shebang import ScriptFlags
 from ..client_pause import POSTPONED
 from ..clients.access_control import Access
-from ..readiness import Readiness
+from ..readiness import NO_DATA, Readiness
 from ..replication.replication import Replication
 from ..sharding.routing import Routes
 from ..sharding.sharding import Sharding
 from .running import Running
 
-Check: TypeAlias = Callable[[Running, Command, list[bytes]], ReplyError | None]
+type Check = Callable[[Running, Command, list[bytes]], ReplyError | None]
 
 _NOT_HERE: Final = ReplyError("ERR This Redis command is not allowed from script")
 _READ_ONLY: Final = ReplyError("ERR Write commands are not allowed from read-only scripts.")
@@ -70,10 +68,12 @@ class ScriptChecks:
         return _NOT_HERE if command.flags & Flags.NOSCRIPT and not self.everything_allowed else None
 
     def fresh_enough(self, run: Running, command: Command, words: list[bytes]) -> ReplyError | None:
-        """On a stale replica, allow only commands with the STALE flag."""
-        if command.flags & Flags.STALE or run.session.is_primary or not self.is_stale():
+        """On a stale replica, allow only commands with the STALE flag. One without a copy has no keys to show."""
+        if command.flags & Flags.STALE or run.session.is_primary:
             return None
-        return _STALE
+        if self._replication.lacks_data_for(command):
+            return ReplyError(NO_DATA)
+        return _STALE if self.is_stale() else None
 
     def is_stale(self) -> bool:
         """Whether this replica has lost its primary and may not serve stale data."""

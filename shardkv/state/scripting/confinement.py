@@ -1,13 +1,10 @@
 """Whether a script visibly uses only its declared keys, so that it may run as an ordinary request in a cluster that
 behaves like one server. Any other script runs as a transaction, which can lock keys as they turn up."""
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 from typing import Final
 
-from ...declaration.reach import PER_SHARD
 from ...declaration.spec import TABLE
 
 _KEY: Final = rb"KEYS\s*\[\s*[\w+\- ]+\]"
@@ -50,7 +47,7 @@ def _is_confined_use(use: re.Match[bytes]) -> bool:
     if command is None or command.subcommands:
         return False
     if not command.keys:
-        return not command.routed or command.reach in PER_SHARD
+        return not command.routed
     if use["after"] is None or not command.simple_range or command.first != 1:
         return False
     return command.last == 1 or use["after"] == b")"

@@ -1,9 +1,7 @@
 """The state of a running script or function."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import ClassVar, TypeAlias
+from typing import ClassVar
 
 from ...extensions import SharedField
 from ...scripting.functions import Library
@@ -11,7 +9,7 @@ from ...scripting.shebang import ScriptFlags
 from ..session import Session
 
 #: The words and the encoded reply of each call that a script has made.
-Journal: TypeAlias = list[tuple[list[bytes], bytes]]
+type Journal = list[tuple[list[bytes], bytes]]
 
 
 @dataclass(slots=True, eq=False)

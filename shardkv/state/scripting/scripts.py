@@ -4,8 +4,6 @@ As in Redis, scripts and libraries have separate interpreters, each created on f
 it drops the compiled code and resets the settings of cjson. A script is propagated as its effects.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final
 
 from ...config import Config
@@ -17,6 +15,7 @@ from ...scripting import sandbox_class
 from ...scripting.cache import Script, sha_of
 from ...scripting.functions import Function, Library, Registry
 from ...scripting.shebang import ScriptFlags, checked_name, library_name, named_flags, script_flags
+from ...utf8 import to_text
 from ..batch_time import BatchTime
 from ..call import Call
 from ..dispatch import Commands
@@ -155,7 +154,7 @@ class Scripts:
 
     def log(self, level: int, text: bytes) -> None:
         """redis.log."""
-        self._world.log(_LEVELS[level], text.decode("utf-8", "surrogateescape"))
+        self._world.log(_LEVELS[level], to_text(text))
 
     def set_audience(self, flags: int) -> None:
         """redis.set_repl."""
@@ -167,7 +166,7 @@ class Scripts:
         run = self.running
         if run is None or run.library is None:
             raise ReplyError("ERR redis.register_function can only be called on FUNCTION LOAD command")
-        checked_name(name.decode("utf-8", "surrogateescape"))
+        checked_name(to_text(name))
         try:
             named = named_flags(flags, "")
         except ReplyError:
@@ -264,7 +263,7 @@ class Scripts:
             function, _ = self._function_of(words)
             libraries = self.store.registry.libraries.values()
             code = next(library.code for library in libraries if words[1].lower() in library.functions)
-            return function.name.decode("utf-8", "surrogateescape"), code, int(function.flags)
+            return to_text(function.name), code, int(function.flags)
         by_sha = command.name.startswith("evalsha")
         if by_sha and len(words[1]) != _SHA_LENGTH:
             raise _NO_SCRIPT
@@ -343,7 +342,7 @@ class Scripts:
     def call_function(self, ctx: Call, words: list[bytes], *, read_only: bool) -> Any:
         """FCALL and FCALL_RO."""
         function, keys = self._function_of(words)
-        name = function.name.decode("utf-8", "surrogateescape")
+        name = to_text(function.name)
         run = RunningFunction(name, words, ctx.session, self._time.stopwatch(), function.flags, read_only)
         self._prepare(run)
         return self._run(ctx, run, self._functional, function.callback, keys)

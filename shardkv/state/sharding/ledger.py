@@ -2,10 +2,8 @@
 the records of the transactions that it coordinates.
 
 Each change is an *entry*. Entries reach the AOF and the replicas in one MULTI with the effects of the steps, and a
-snapshot has the entries that rebuild the ledger. Redis and shardkv before 0.4.0 ignore both forms.
+snapshot has the entries that rebuild the ledger. Redis ignores both forms.
 """
-
-from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Iterator, Sequence
@@ -36,7 +34,7 @@ class Stored:
     named: dict[str, Any] = field(default_factory=dict)
 
     def entries(self, id: bytes) -> list[Sequence[Any]]:
-        """The first release with transactions ignores the second, as every release does an unknown kind."""
+        """The entries that store it. A reader ignores those of an unknown kind."""
         return [(_RECORD, id, self.grants, self.values), (_NAME, id, self.named)]
 
 

@@ -4,8 +4,6 @@ Replicas and the AOF count for themselves as they apply the commands. Revisions 
 them by ``replicated``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Final
 
@@ -21,7 +19,7 @@ _EXISTS: Final = ((b"", b""),)
 
 
 def replicated(packed: bytes) -> list[bytes]:
-    """The request that sets revisions. Redis and shardkv before 0.4.0 silently ignore an ACK from their primary."""
+    """The request that sets revisions. Redis silently ignores an ACK from its primary."""
     return [b"REPLCONF", b"ACK", b"0", FIELD, packed]
 
 

@@ -1,7 +1,5 @@
 """Where a request belongs in the cluster: the engine's side of ``shardkv.cluster.clients.routing``."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from ...cluster.clients.routing import RequestTraits, redirect, refuse_waiting, route
@@ -51,7 +49,7 @@ class Routes:
         sharding = self._sharding
         if served and self._call.in_script:
             return Way.HERE
-        return way_of(sharding, self._store, session, command, words, served=served, spanning=sharding.spanning)
+        return way_of(sharding, self._store, session, command, words, served=served)
 
     def stays(self, session: Session, command: Command, words: list[bytes]) -> bool:
         """Whether a request may run here at once."""

@@ -3,7 +3,7 @@
 After a failover all clients ask for them at once.
 """
 
-from __future__ import annotations
+from __future__ import annotations  # NamedTuple would evaluate them, and so import a late module.
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple

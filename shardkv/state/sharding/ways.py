@@ -4,13 +4,12 @@
 shortcuts for pipelines, in Python and in the fast path, only take requests for which ``is_forwarded_as_is`` holds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import Enum, auto
 from functools import cache
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
+from ...cluster.proxy.reports import MERGED_SECTIONS
 from ...declaration.flags import Flags
 from ...declaration.reach import ALL_KEYS, PER_SHARD, Reach
 from ...keyspace.slots import key_slot
@@ -23,8 +22,8 @@ if TYPE_CHECKING:
     from ..session import Session
     from .sharding import Sharding
 
-Words: TypeAlias = list[bytes]
-Queued: TypeAlias = "tuple[Command, Words]"
+type Words = list[bytes]
+type Queued = tuple[Command, Words]
 
 
 class Way(Enum):
@@ -58,21 +57,22 @@ _BY_REACH: Final = {
 }
 #: On the nodes' own ports these concern replicas too, which have clients of their own.
 _ALL_NODES: Final = frozenset({Reach.SCRIPT_CACHE, Reach.OPTIONS})
+#: The commands without keys that change what a later command with keys does, or whether it may run.
+_AFFECT_LATER_COMMANDS: Final = frozenset(
+    {
+        *("auth", "hello", "acl|setuser", "acl|deluser", "acl|load", "config|set"),
+        *("client|tracking", "client|caching", "client|no-touch", "subscribe", "psubscribe", "ssubscribe"),
+    }
+)
+_INCLUDE_MERGED_SECTIONS: Final = frozenset(map(str.encode, (*MERGED_SECTIONS, "default", "all", "everything")))
 _SPLITS: Final = frozenset({Reach.EACH_KEY, Reach.FIRST_KEY})
 
 
 def way_of(
-    sharding: Sharding,
-    store: ScriptStore,
-    session: Session,
-    command: Command,
-    words: Words,
-    *,
-    served: bool,
-    spanning: bool,
+    sharding: Sharding, store: ScriptStore, session: Session, command: Command, words: Words, *, served: bool
 ) -> Way:
-    """``served``: Redis Cluster would run it on this node. ``spanning``: there are transactions across shards."""
-    unaided = Way.HERE if served else Way.REDIRECT
+    """``served``: Redis Cluster would run it on this node."""
+    unaided, spanning = Way.HERE if served else Way.REDIRECT, sharding.spanning
     if not sharding.may_forward(session, command) or sharding.former_view is not None:
         return unaided
     if sharding.stands_alone(session) and (session.mode.hides_cluster or command.reach not in _ALL_NODES):
@@ -105,7 +105,7 @@ def way_of(
         return Way.HERE if served and _begins_here(sharding, store, session, command, words) else Way.TRANSACTION
     if served and not _is_for_primary(sharding, store, session, command, words):
         return Way.HERE
-    return _way_to_keys(sharding, store, session, command, words, spanning=spanning)
+    return _way_to_keys(sharding, store, session, command, words)
 
 
 def _begins_here(sharding: Sharding, store: ScriptStore, session: Session, command: Command, words: Words) -> bool:
@@ -128,11 +128,9 @@ def _way_on_endpoint(session: Session, command: Command) -> Way:
     return Way.HERE if command.name == "info" else Way.REFUSE
 
 
-def _way_to_keys(
-    sharding: Sharding, store: ScriptStore, session: Session, command: Command, words: Words, *, spanning: bool
-) -> Way:
+def _way_to_keys(sharding: Sharding, store: ScriptStore, session: Session, command: Command, words: Words) -> Way:
     """For a request that this node cannot run by itself."""
-    reach, slots = command.reach, len(slots_of(command, words))
+    reach, slots, spanning = command.reach, len(slots_of(command, words)), sharding.spanning
     if reach is Reach.WATCHED_KEYS:
         return Way.SPLIT if slots == 1 or spanning else Way.REDIRECT
     if slots > 1 and reach is Reach.ONE_SLOT:
@@ -238,7 +236,31 @@ def is_for_all_shards(command: Command) -> bool:
 
 def is_one_step(command: Command, words: Words) -> bool:
     """Whether a transaction runs a command as one step with the same words, if its keys are on one shard."""
-    return not (command.reach is Reach.FIRST_KEY or is_for_all_shards(command) or uses_patterns(command, words))
+    is_special = command.reach is Reach.FIRST_KEY or command.reach in PER_SHARD
+    return not (is_special or is_for_all_shards(command) or uses_patterns(command, words))
+
+
+def covers_one_shard(command: Command, words: Words) -> bool:
+    """Whether a single node's reply to a request would leave the other shards out."""
+    if command.name == "info" and len(words) > 1:
+        return any(word.lower() in _INCLUDE_MERGED_SECTIONS for word in words[1:])
+    return command.reach in PER_SHARD
+
+
+def first_out_of_order(queue: Sequence[Queued]) -> Command | None:
+    """An EXEC across shards runs its commands without keys last. Return the first for which a client could tell."""
+    first, scripts, writes, keys = None, False, False, False  # what follows the command
+    for command, words in reversed(queue):
+        if (
+            (keys and command.name in _AFFECT_LATER_COMMANDS)
+            or (scripts and command.name == "script|flush")
+            or (writes and command.name == "info" and covers_one_shard(command, words))
+        ):
+            first = command
+        scripts |= command.runs_script
+        writes |= scripts or command.is_write
+        keys |= writes or bool(command.keys) or is_for_all_shards(command)
+    return first
 
 
 def uses_patterns(command: Command, words: Words) -> bool:

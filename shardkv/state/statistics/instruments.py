@@ -6,8 +6,6 @@ threshold below ``ALONE_SECONDS`` sends every request through the gates. A large
 its client leaves the fast path until the request is complete.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from math import inf
 from typing import TYPE_CHECKING, Final
@@ -18,6 +16,7 @@ from ...declaration.redaction import redacted
 from ...declaration.spec import Command
 from ...observation.commandlog import CommandLog
 from ...observation.latency import LatencyMonitor
+from ...observation.slow_log_senders import SlowNotice
 from ...resp.encoder import encode
 from ...resp.replies import Reply
 from ...resp.sizes import request_size
@@ -59,6 +58,7 @@ class Instruments:
         "_slow_us",
         "_stats",
         "_time",
+        "_world",
         "hot_keys",
         "large_replies",
         "large_reply",
@@ -83,6 +83,7 @@ class Instruments:
         stats: Stats,
     ) -> None:
         self._config = config
+        self._world = world
         self._rng = rng
         self._call = call
         self._readiness = readiness
@@ -192,7 +193,11 @@ class Instruments:
             return
         address, name = ("?:0", b"") if self._call.in_script else (session.address, session.name)
         limits = self._config.slowlog_entry_max_argc, self._config.slowlog_entry_max_string_len
-        log.note(redacted(command.name, words), amount, self._time.now // 1000, address, name, max_entries, limits)
+        at = self._time.now // 1000
+        entry = log.note(redacted(command.name, words), amount, at, address, name, max_entries, limits)
+        if session.names_senders and log is self.slow_log and max_entries and not self._call.in_script:
+            session.out.append(SlowNotice.of(entry, words).as_push())
+            self._world.wake(session)
 
     # ---- large requests and replies
 

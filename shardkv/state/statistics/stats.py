@@ -1,7 +1,5 @@
 """Counters of the whole engine, for INFO."""
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from dataclasses import dataclass, field
 from typing import Final
@@ -10,6 +8,7 @@ from ...declaration.spec import CommandStats
 from ...extensions import SharedField
 from ...observation.wait_histogram import WaitHistogram
 from ...resp.info_text import one_word
+from ...utf8 import to_text
 
 #: INFO keeps this many samples of each rate, one every 100 ms, as Redis does.
 SAMPLES: Final = 16
@@ -126,14 +125,14 @@ class Stats:
     def count_if_error(self, reply: bytes) -> bytes:
         """Count an encoded reply that this node has made, if it is an error. Returns the reply."""
         if reply.startswith(b"-"):
-            self.count_error(reply[1:].split(maxsplit=1)[0].decode("utf-8", "surrogateescape"))
+            self.count_error(to_text(reply[1:].split(maxsplit=1)[0]))
         return reply
 
     def count_script_errors(self, codes: bytes) -> None:
         """Count the errors in a script's return value, whose codes ``Sandbox.run`` lists."""
         for code in codes.split(b" "):
             if code:
-                self.count_error(code.decode("utf-8", "surrogateescape"))
+                self.count_error(to_text(code))
 
     @property
     def has_rates(self) -> bool:

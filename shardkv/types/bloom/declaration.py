@@ -1,9 +1,7 @@
 """The module, and a shorthand for declaring its commands."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from ...declaration.flags import CHANGE, READ
 from ...declaration.grammar import Arg, block, integer, key, value
@@ -24,7 +22,7 @@ module = Module(
     options=BloomOptions,
 )
 
-Body: TypeAlias = Callable[[Context, list[bytes]], Reply]
+type Body = Callable[[Context, list[bytes]], Reply]
 
 READ_KEY: Final = key("key", READ)
 WRITE_KEY: Final = key("key", CHANGE)

@@ -1,18 +1,14 @@
 """Steps that the commands of several types share: arguments, lookups, memory checks and replication."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Final, TypeVar
+from typing import Final
 
 from ...errors import NotAFloat, WrongType
 from ...module import Context, ReplyError, Value
 from ...resp.numbers import parse_float
 from ...resp.replies import OK, Reply, Simple
 from .options import BloomOptions
-
-V = TypeVar("V")
 
 #: What a replicated request means where it leaves a parameter out; see ``defaults``.
 STANDARD: Final = BloomOptions()
@@ -52,14 +48,14 @@ def insert_options(ctx: Context, words: list[bytes], known: Mapping[bytes, bool]
     return options, index + 1
 
 
-def required(found: V | None, error: str = "ERR not found") -> V:
+def required[V](found: V | None, error: str = "ERR not found") -> V:
     """What a lookup found. Raises ReplyError if that is nothing."""
     if found is None:
         raise ReplyError(error)
     return found
 
 
-def ignoring_type(lookup: Callable[[bytes, type[V]], V | None], key: bytes, kind: type[V]) -> V | None:
+def ignoring_type[V](lookup: Callable[[bytes, type[V]], V | None], key: bytes, kind: type[V]) -> V | None:
     """A lookup for the commands that treat a key of another type as missing."""
     with suppress(WrongType):
         return lookup(key, kind)

@@ -1,11 +1,9 @@
 """Applies a command to the matches of its path, and stores the result."""
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Callable, Sequence
 from types import GeneratorType
-from typing import Final, TypeAlias
+from typing import Final
 
 from ...module import Context, ReplyError
 from ...module.isolation import propagate_outcome
@@ -14,7 +12,7 @@ from .access import find
 from .arguments import NO_KEY, root_at
 from .document import Document, is_same
 from .editing import replaced, with_member
-from .nodes import MAX_DEPTH, MAX_SIZE, MAX_VALUE_DEPTH, OBJECT, Location, Node, Steps, T, finish, size_of
+from .nodes import MAX_DEPTH, MAX_SIZE, MAX_VALUE_DEPTH, OBJECT, Location, Node, Steps, finish, size_of
 from .options import JsonOptions
 from .parsing import is_shallow
 from .paths import Path
@@ -26,7 +24,7 @@ from .selectors import Match, Matches, Search
 _ATTEMPTS: Final = 3
 
 #: Gives the new value of a match (None: unchanged) and the reply for it.
-Change: TypeAlias = Callable[[Location, Node], tuple[Node | None, Reply]]
+type Change = Callable[[Location, Node], tuple[Node | None, Reply]]
 
 
 def for_each(ctx: Context, matches: Matches, answer: Callable[[Node], Reply]) -> Steps[Reply]:
@@ -43,7 +41,7 @@ def for_each(ctx: Context, matches: Matches, answer: Callable[[Node], Reply]) ->
     return (yield from elements.result())
 
 
-def on_current(ctx: Context, keys: Sequence[bytes], work: Callable[..., Steps[T]]) -> Steps[T]:
+def on_current[T](ctx: Context, keys: Sequence[bytes], work: Callable[..., Steps[T]]) -> Steps[T]:
     """The result of ``work(*roots)`` for the documents as they are when this returns."""
     roots = [root_at(ctx, key, writing=True) for key in keys]
     for _ in range(_ATTEMPTS):
@@ -55,7 +53,7 @@ def on_current(ctx: Context, keys: Sequence[bytes], work: Callable[..., Steps[T]
             return result
         result = yield from steps
         before, roots = roots, [root_at(ctx, key, writing=True) for key in keys]
-        if all(map(is_same, before, roots)):
+        if all(map(is_same, before, roots, strict=False)):
             return result
     return finish(work(*roots))
 

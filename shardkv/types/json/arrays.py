@@ -1,7 +1,5 @@
 """Commands that search and change arrays."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...module import Context, ReplyError
@@ -91,7 +89,7 @@ def arrpop(ctx: Context, words: list[bytes]) -> Steps[Reply]:
         raise ReplyError("Legacy paths are supported only with FORMAT STRINGS")
     try:
         index = integer_value(rest[1])
-    except (IndexError, ReplyError):  # Redis takes the last element for an invalid index, too
+    except IndexError, ReplyError:  # Redis takes the last element for an invalid index, too
         index = -1
 
     def change(location: Location, node: Node) -> tuple[Node | None, Reply]:

@@ -3,8 +3,6 @@
 Its output is RedisJSON's: no spaces, only the necessary escapes, floats in their shortest form.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from functools import cache
@@ -23,13 +21,9 @@ def pattern(source: bytes) -> re.Pattern[bytes]:
 
 @cache
 def _library() -> tuple[Callable[[Any], Any], ...]:
-    try:
-        from msgspec import Raw
-        from msgspec.json import Decoder, Encoder
-    except ImportError:
-        from .standard_codec import decode, decode_members, encode
+    from msgspec import Raw
+    from msgspec.json import Decoder, Encoder
 
-        return decode, encode, decode_members
     return Decoder().decode, Encoder().encode, Decoder(list[Raw] | dict[str, Raw]).decode
 
 

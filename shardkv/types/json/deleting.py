@@ -1,8 +1,6 @@
 """Commands that remove values: JSON.DEL, JSON.FORGET and JSON.CLEAR."""
 
-from __future__ import annotations
-
-from typing import Final, TypeAlias
+from typing import Final
 
 from ...module import Context
 from ...resp.replies import Reply
@@ -15,7 +13,7 @@ from .nodes import ARRAY, CONTAINERS, NUMBERS, OBJECT, Key, Location, Node, Step
 from .results import Count
 
 #: Members to be removed (None), and those with something to be removed further down.
-_Marks: TypeAlias = "dict[Key, _Marks | None]"
+type _Marks = dict[Key, _Marks | None]
 #: Removing one element costs about as much as copying this many into a new array.
 _REBUILD: Final = 64
 #: Redis removes members in the order of their names, which decides the order of the rest. More take too long to sort.
@@ -88,7 +86,7 @@ def delete(ctx: Context, words: list[bytes]) -> Steps[Reply]:
         replicate_outcome(ctx, path)
     elif (
         count and root in _CLEARED.values() and not ctx.applying_stream
-    ):  # versions before 0.4.0 and Redis Stack keep such a key
+    ):  # Redis Stack keeps such a key, and so do the AOFs of releases before 0.4.0
         ctx.delete(key, "json.del")
         ctx.replicate(b"JSON.DEL", key, b"$")
     elif count and root:

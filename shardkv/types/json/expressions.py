@@ -1,12 +1,10 @@
 """The operands of filters, and projections: literals, queries, arithmetic and function calls."""
 
-from __future__ import annotations
-
 import math
 import operator
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
-from typing import Final, TypeAlias
+from typing import Final
 
 from . import access
 from .functions import FUNCTIONS
@@ -32,7 +30,7 @@ class Computed(ABC):
 
 
 #: Bytes are the text of a literal.
-Operand: TypeAlias = bytes | Query | Computed
+type Operand = bytes | Query | Computed
 
 
 def evaluate(operand: Operand, current: Node, search: Search) -> Steps[Term]:

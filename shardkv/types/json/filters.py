@@ -1,10 +1,8 @@
 """Filter expressions: ``[?(@.price < 10 && @.name =~ "^a")]``."""
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from . import access, programs
 from .codec import number
@@ -193,4 +191,4 @@ class Filter(Selector):
                 yield (*location, key), child
 
 
-Condition: TypeAlias = Comparison | Test | Negation | Filter
+type Condition = Comparison | Test | Negation | Filter

@@ -5,10 +5,8 @@ compact text of an array, object or string with some of the members. Nothing is 
 page and the branches above it, so a long read can pause on a consistent version, and an error leaves nothing half done.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator
-from typing import Final, NamedTuple, TypeAlias, TypeVar
+from typing import Final, NamedTuple
 
 #: Bytes from which a page that is being built is full, and to which it may grow before it is split.
 FILL: Final = 1024
@@ -54,22 +52,21 @@ class Member(NamedTuple):
     value: Tree
 
 
-Node: TypeAlias = bytes | Tree
-Part: TypeAlias = bytes | Tree | Member
+type Node = bytes | Tree
+type Part = bytes | Tree | Member
 #: A part and its count.
-Run: TypeAlias = tuple[Part, int]
+type Run = tuple[Part, int]
 #: A name as JSON text with its quotes, or an array index.
-Key: TypeAlias = bytes | int
-Location: TypeAlias = tuple[Key, ...]
+type Key = bytes | int
+type Location = tuple[Key, ...]
 #: See ``name_index``.
-NameIndex: TypeAlias = "bytes | list[NameIndex]"
+type NameIndex = bytes | list[NameIndex]
 
-T = TypeVar("T")
 #: Work that yields wherever other clients may be served.
-Steps: TypeAlias = Generator[None, None, T]
+type Steps[T] = Generator[None, None, T]
 
 
-def finish(steps: Steps[T]) -> T:
+def finish[T](steps: Steps[T]) -> T:
     """Runs steps to their end without a pause."""
     try:
         while True:

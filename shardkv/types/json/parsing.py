@@ -4,8 +4,6 @@
 ``_Parser`` walks the structure between those runs, and reads token by token what they refuse.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import isinf
 from typing import Final
@@ -23,7 +21,6 @@ NOT_UTF8: Final = "Couldn't parse as UTF-8 string"
 _STRING_PAGE: Final = 16 * 1024
 _SCAN: Final = 256 * 1024
 _WORDS: Final = {word[0]: word for word in (b"true", b"false", b"null")}
-#: Not possessive as a whole: Python 3.11.2 would then keep a part of the escape that does not match.
 _CHARACTERS: Final = (
     rb'(?:[^"\\\x00-\x1f]++|\\["\\/bfnrt]'
     rb"|\\u(?i:(?!d[89a-f])[0-9a-f]{4})|\\u(?i:d[89ab][0-9a-f]{2})\\u(?i:d[c-f][0-9a-f]{2}))*"

@@ -1,7 +1,5 @@
 """Parses JSONPath as RedisJSON accepts it. An error lists what could have followed at the furthest position reached."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
@@ -12,7 +10,7 @@ from ...errors import ReplyError
 from .codec import INT64, dumps, pattern
 from .expressions import Arithmetic, Call, Operand, Relative
 from .filters import Comparison, Condition, Filter, Negation, Test
-from .nodes import Steps, T
+from .nodes import Steps
 from .selectors import Descendants, Keys, Query, Selector, Slice, Wildcard
 
 MAX_LENGTH: Final = 32 * 1024
@@ -49,7 +47,7 @@ class Parsed(NamedTuple):
     """A compiled path."""
 
     expression: Operand  #: a query, unless the path is a projection
-    is_extended: bool  #: Redis before 8.10 and shardkv before 0.4.0 refuse it, or could find other matches
+    is_extended: bool  #: Redis before 8.10 refuses it, or could find other matches
 
 
 def parse_path(text: bytes, *, earlier: bool = False) -> Steps[Parsed]:
@@ -154,7 +152,7 @@ class _Parser:
         self.require(rb"\]")
         return selector
 
-    def _list(self, convert: Callable[[bytes], T], first: bytes, source: bytes, label: str = "") -> Steps[list[T]]:
+    def _list[T](self, convert: Callable[[bytes], T], first: bytes, source: bytes, label: str = "") -> Steps[list[T]]:
         keys = [convert(first)]
         while self._take(b","):
             keys.append(convert(self.require(source, label)))
@@ -281,7 +279,7 @@ class _Parser:
         self.require(b":")
         return name, (yield from self._literal())
 
-    def _items(self, end: bytes, item: Callable[[], Steps[T]]) -> Steps[list[T]]:
+    def _items[T](self, end: bytes, item: Callable[[], Steps[T]]) -> Steps[list[T]]:
         """Items between commas, up to a closing bracket."""
         if self._take(end):
             return []

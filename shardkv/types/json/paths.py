@@ -1,10 +1,8 @@
 """Paths as commands receive them: JSONPath (``$.a``) and legacy paths (``.a``, ``a``).
 
-A path from a primary, an AOF or an index definition keeps its meaning from before Redis 8.10, if it had one. Versions
-before 0.4.0 read extended paths differently, so a write with one is propagated as the whole document.
+A path from a primary, an AOF or an index definition keeps its meaning from before Redis 8.10, if it had one. Those
+versions read extended paths differently, so a write with one is propagated as the whole document.
 """
-
-from __future__ import annotations
 
 from contextlib import suppress
 from functools import cached_property, lru_cache

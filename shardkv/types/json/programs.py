@@ -1,11 +1,9 @@
 """Paths as nested tuples, for ``matching.pyx``. A program is a tuple of instructions; each starts with its code."""
 
-from __future__ import annotations
+from typing import Any, Final
 
-from typing import Any, Final, TypeAlias
-
-Instruction: TypeAlias = tuple[Any, ...]
-Program: TypeAlias = tuple[Instruction, ...]
+type Instruction = tuple[Any, ...]
+type Program = tuple[Instruction, ...]
 
 KEYS: Final = 0  #: then a tuple of names or indexes
 WILDCARD: Final = 1

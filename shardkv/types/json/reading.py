@@ -1,7 +1,5 @@
 """Commands that return values: JSON.GET, JSON.MGET and JSON.RESP."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final
 
@@ -107,7 +105,7 @@ def get(ctx: Context, words: list[bytes]) -> Steps[Reply]:
 def mget(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.MGET."""
     path = yield from read_path(words[-1])
-    roots = [held.root if isinstance(held, Document) else None for held in map(ctx.look, words[1:-1])]
+    roots = [held.root if isinstance(held, Document) else None for held in map(ctx.lookup_read, words[1:-1])]
     if not path.is_valid:
         return [None] * len(roots)
     replies = []

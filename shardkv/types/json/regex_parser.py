@@ -4,10 +4,8 @@ Only the structure is parsed here. What matches a single character (classes, Uni
 assertions are left to the ``regex`` library.
 """
 
-from __future__ import annotations
-
 import re
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 import regex
 
@@ -44,7 +42,7 @@ class Repeat(NamedTuple):
 
 
 #: A list holds alternatives, each a sequence.
-Expression: TypeAlias = "Atom | Repeat | list[list[Expression]]"
+type Expression = Atom | Repeat | list[list[Expression]]
 
 
 def too_complex() -> ReplyError:
@@ -58,7 +56,7 @@ def parse_regex(source: str) -> Expression | None:
     parser = _Parser(source)
     try:
         expression = parser.alternatives(set(), 0)
-    except (ValueError, OverflowError, regex.error):
+    except ValueError, OverflowError, regex.error:
         return None
     return expression if parser.at == len(source) else None
 

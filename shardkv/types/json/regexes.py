@@ -4,11 +4,9 @@ Python's engines backtrack, and a timeout would let a replica decide differently
 that have Python bindings need C++ or Rust to install on free-threaded Python.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import lru_cache
-from typing import Final, TypeAlias
+from typing import Final
 
 from .budget import Budget
 from .codec import loads
@@ -21,7 +19,7 @@ _CACHED: Final = 10_000
 _ACCEPT: Final = 0
 
 #: The instructions that are in progress, and a character of the same sort as the last one ("" at the start).
-_State: TypeAlias = tuple[frozenset[int], str]
+type _State = tuple[frozenset[int], str]
 
 
 class Regex:

@@ -1,7 +1,5 @@
 """Commands that change numbers, booleans and strings."""
 
-from __future__ import annotations
-
 import math
 import operator
 from collections.abc import Callable
@@ -36,7 +34,7 @@ def _power(base: float, exponent: float) -> float:
         return int(base**exponent)
     try:
         return math.pow(base, exponent)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return math.nan
 
 
@@ -55,7 +53,7 @@ def _calculate(
         if isinstance(result, int) and not -INT64 <= result < INT64:
             if not ctx.applying_stream:
                 raise ReplyError("ERR numeric overflow")
-            result = (result + INT64) % (2 * INT64) - INT64  # on versions before 0.4.0 and Redis Stack it wraps around
+            result = (result + INT64) % (2 * INT64) - INT64  # It wraps in Redis Stack and in AOFs before 0.4.0.
         elif not math.isfinite(result):
             raise ReplyError("ERR result is not a number")
         text = dumps(result)

@@ -1,10 +1,7 @@
 """The parts of a compiled path, and the search for its matches."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TypeAlias
 
 from . import access, programs
 from .budget import Budget
@@ -12,9 +9,9 @@ from .nodes import ARRAY, CONTAINERS, Key, Location, Node, size_of
 from .programs import Instruction, Program
 from .terms import Term
 
-Match: TypeAlias = tuple[Location, Node]
+type Match = tuple[Location, Node]
 #: Matches in order, with None wherever the search may pause.
-Matches: TypeAlias = Iterable[Match | None]
+type Matches = Iterable[Match | None]
 
 
 class Search(Budget):

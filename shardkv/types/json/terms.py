@@ -1,10 +1,7 @@
 """The values of a path's expressions."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
-from typing import TypeAlias
 
 from . import access
 from .budget import Budget
@@ -19,7 +16,7 @@ class Listing(list[Node]):
 
 
 #: One value, two or more matches of a query, a listing, or *nothing*: the result of whatever cannot be evaluated.
-Term: TypeAlias = Node | list[Node] | None
+type Term = Node | list[Node] | None
 
 
 def nodes_of(term: Term) -> list[Node]:

@@ -1,13 +1,10 @@
 """Commands that store values: JSON.SET, JSON.MSET and JSON.MERGE."""
 
-from __future__ import annotations
-
 from itertools import zip_longest
 from typing import Final
 
 from ...errors import SyntaxFault
 from ...module import OK, Context, ReplyError
-from ...module.isolation import propagate_outcome
 from ...resp.replies import Reply
 from .access import children, find
 from .applying import (
@@ -129,12 +126,7 @@ def _write(ctx: Context, words: list[bytes], mode: str) -> Steps[Reply]:
     key, path = words[1], (yield from read_path(words[2]))
     value, mode = yield from _with_options(ctx, words[3], words[4:], mode)
     created: list[Path] = []
-    try:
-        root = yield from on_current(ctx, (key,), lambda original: _assigned(ctx, original, path, value, mode, created))
-    except TooDeep:
-        if creates_paths(ctx):
-            raise
-        return None
+    root = yield from on_current(ctx, (key,), lambda original: _assigned(ctx, original, path, value, mode, created))
     if root is None:
         return None
     store(ctx, key, root, ctx.command.name, whole=root is value)
@@ -154,7 +146,7 @@ def merge(ctx: Context, words: list[bytes]) -> Steps[Reply]:
 
 def mset(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.MSET."""
-    keys, assignments, too_deep = words[1::3], [], []
+    keys, assignments = words[1::3], []
     created: list[Path] = []
     for key, word, text in zip_longest(keys, words[2::3], words[3::3]):
         if word is not None and root_at(ctx, key, writing=True) is None and not _can_create_key(ctx, path_of(word)):
@@ -171,10 +163,7 @@ def mset(ctx: Context, words: list[bytes]) -> Steps[Reply]:
             try:
                 root = yield from _assigned(ctx, roots[key], path, value, "", created)
             except TooDeep:
-                if original is None and creates_paths(ctx):
-                    raise
-                too_deep.append(key)
-                continue
+                raise
             except ReplyError:
                 # As in Redis, it is no error if an earlier triplet has removed what the path matched.
                 if not (yield from _assigned(ctx, original, path, value, "", [])):
@@ -188,8 +177,6 @@ def mset(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     changes = yield from on_current(ctx, keys, work)
     for key, root, whole in changes:
         store(ctx, key, root, "json.mset", whole=whole)
-    if changes and too_deep and not ctx.applying_stream:
-        propagate_outcome(ctx)  # a replica would store those values
-    elif changes:
+    if changes:
         replicate_outcome(ctx, *(path for _, path, _ in assignments if path.is_valid), created=bool(created))
     return OK if len(changes) == len(assignments) else None

@@ -1,19 +1,16 @@
 """Reading the arguments of FT.* commands, and the text forms of numbers and names."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Sequence
 from math import isnan
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final
 
 from shardkv.errors import ReplyError
 from shardkv.resp.numbers import INT64_MAX
 from shardkv.resp.replies import Simple
-
-T = TypeVar("T")
+from shardkv.utf8 import to_text
 
 #: Work in slices: other clients may be served at each ``yield``.
-Steps: TypeAlias = Generator[Any, Any, T]
+type Steps[T] = Generator[Any, Any, T]
 
 MISSING: Final = "Expected an argument, but none provided"
 NOT_CONVERTIBLE: Final = "Could not convert argument to expected type"
@@ -30,7 +27,7 @@ def shown(word: bytes) -> str:
 
 def simple(word: bytes) -> Simple | bytes:
     """A name as a simple string, unless it has a line break."""
-    return word if b"\n" in word or b"\r" in word else Simple(word.decode("utf-8", "surrogateescape"))
+    return word if b"\n" in word or b"\r" in word else Simple(to_text(word))
 
 
 def with_simple_strings(value: Any) -> Any:
@@ -55,7 +52,7 @@ def to_numbers(words: Sequence[Any]) -> list[float] | None:
     """``to_number`` of each, much faster. None unless all are strings that spell numbers without blanks."""
     try:
         numbers, text = list(map(float, words)), b"".join(words)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
     return numbers if len(text.translate(None, b"_ \t\n\v\f\r")) == len(text) and not isnan(sum(numbers)) else None
 

@@ -1,10 +1,8 @@
 """The keys that an index has yet to look at: recent writes, and the scan of the keys that were there before it."""
 
-from __future__ import annotations
-
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
-from typing import TYPE_CHECKING, Final, TypeAlias
+from collections.abc import Callable, Generator, Iterable, Iterator
+from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     from shardkv.module import Keyspace
@@ -12,9 +10,9 @@ if TYPE_CHECKING:
     from .scans import ScanReader
 
 #: Indexes a key. It returns the rest of that work if it takes long.
-Update: TypeAlias = Callable[[bytes], Iterator[None] | None]
+type Update = Callable[[bytes], Iterator[None] | None]
 
-#: In a database with at most this many keys, queries wait for the scan instead of giving partial results.
+#: In a database with at most this many keys, a scan does not pause at ``maxmemory``, and FT.INFO waits for it.
 SMALL_DATABASE: Final = 1000
 _SLICE: Final = 0.0005
 #: A request can wait for two of these: the one that is running, and one that is already scheduled.
@@ -28,7 +26,7 @@ def slice_seconds(behind: bool) -> float:
 
 
 class Backlog:
-    """Works through keys in the background. A query first finishes the writes that came before it."""
+    """Works through keys in the background. A query first finishes the scan, and the writes that came before it."""
 
     def __init__(
         self, keyspace: Keyspace, new_scan: Callable[[], ScanReader], update: Update, worked: Callable[[], None]
@@ -45,7 +43,7 @@ class Backlog:
         self._running = False
         self._reported = 0  #: its part of ``Keyspace.deferred``
         self._scan: ScanReader | None = None
-        self._scan_is_awaited = False
+        self._scan_may_pause = False
         self.seconds = 0.0  #: spent on indexing
 
     @property
@@ -55,7 +53,7 @@ class Backlog:
     @property
     def paused(self) -> bool:
         """Whether the scan is waiting for free memory."""
-        return self.scanning and not self._scan_is_awaited and self._keyspace.memory_is_short
+        return self.scanning and self._scan_may_pause and self._keyspace.memory_is_short
 
     @property
     def progress(self) -> float:
@@ -75,11 +73,10 @@ class Backlog:
         self._report()
         self.resume()
 
-    def start_scan(self, *, awaited: bool = False) -> None:
-        """Index all keys (again). With ``awaited``, queries wait until that is done."""
-        self._scan_is_awaited = (
-            awaited or (self.scanning and self._scan_is_awaited) or self._keyspace.size(0) <= SMALL_DATABASE
-        )
+    def start_scan(self, *, rebuild: bool = False) -> None:
+        """Index all keys (again). A ``rebuild`` goes on above ``maxmemory``, since the index had its room before."""
+        goes_on = rebuild or (self.scanning and not self._scan_may_pause)
+        self._scan_may_pause = not goes_on and self._keyspace.size(0) > SMALL_DATABASE
         self._end_scan()
         if self._new_scan is not None and self._keyspace.size(0):
             self._scan = self._new_scan()
@@ -101,13 +98,15 @@ class Backlog:
         self._queue.clear()
         self._report()
 
-    def catch_up(self, *, scan: bool | None = None) -> Iterator[None]:
-        """Index all earlier writes. ``scan``: whether to finish the scan too; by default if it is awaited."""
-        while self.scanning and (self._scan_is_awaited if scan is None else scan):
+    def catch_up(self, *, scan: bool = True, above_maxmemory: bool = False) -> Generator[None, None, bool]:
+        """Index all earlier writes, and with ``scan`` the existing keys. Returns False if a scan is left unfinished."""
+        while scan and self.scanning and (above_maxmemory or not self.paused):
             self._scan_more()
             yield from self._drain()
             yield
+        finished = not self.scanning
         yield from self._drain()
+        return finished
 
     def _report(self) -> None:
         waiting = len(self._written) + len(self._queue)

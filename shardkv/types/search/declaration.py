@@ -1,9 +1,7 @@
 """The module's declaration."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from shardkv.declaration.grammar import Arg, block, integer, maybe, value
 from shardkv.module import Flags, Module
@@ -12,8 +10,6 @@ from .dictionaries import Dictionaries
 from .options import SearchOptions
 from .service import Indexes
 from .suggestions import Suggestions
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 READS: Final = Flags.READONLY
 WRITES: Final = Flags.WRITE
@@ -34,7 +30,9 @@ def counted(token: str, item: str) -> Arg:
     return maybe(block(token.lower(), integer("count"), value(item, many=True), token=token))
 
 
-def command(name: str, flags: Flags, *grammar: Arg, acl: str = "", **details: Any) -> Callable[[F], F]:
+def command[F: Callable[..., Any]](
+    name: str, flags: Flags, *grammar: Arg, acl: str = "", **details: Any
+) -> Callable[[F], F]:
     """Declare a command whose body reads its own arguments. As in Redis, no ACL category follows from its flags."""
     details.setdefault("since", "1.0.0")
     return module.command(

@@ -1,9 +1,7 @@
-"""The requests that recreate an index, in a form that versions before 0.4.0 and Redis read as it is meant.
+"""The requests that recreate an index, in a form that Redis reads as it is meant.
 
 FT.CREATE has no separator between fields, so it cannot say that a field ``weight`` follows a TEXT field.
 """
-
-from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,11 +1,9 @@
 """Reading the fields of a hash or JSON document, for indexing and for replies."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Sequence
 from types import NoneType
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from shardkv.errors import ReplyError
 from shardkv.types.json.api import MAX_REPLY_DEPTH, Document, compile_path, dumps, select, select_each, select_texts
@@ -25,8 +23,6 @@ MULTI_VALUE_DIALECT: Final = 3
 WIDE_ROW: Final = 256
 #: Copying this many fields of a hash takes about as long as reading one.
 _COPIES_PER_READ: Final = 4
-
-T = TypeVar("T")
 
 
 class Source(ABC):
@@ -53,7 +49,7 @@ class Source(ABC):
     def _copy(self, reads: int) -> Source | None:
         """A copy that later writes do not change; None if making it would take longer than that many reads."""
 
-    def read_each(self, read: Callable[[Source, T], Any], fields: Sequence[T]) -> Steps[list[Any]]:
+    def read_each[T](self, read: Callable[[Source, T], Any], fields: Sequence[T]) -> Steps[list[Any]]:
         """``read`` of each field, in slices, and all from the value as it is now."""
         if (copy := self._copy(len(fields))) is None:
             return [read(self, field) for field in fields]

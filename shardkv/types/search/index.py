@@ -1,10 +1,8 @@
 """One index: its documents and the indexes of its fields."""
 
-from __future__ import annotations
-
 from array import array
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from functools import lru_cache, partial
 from types import GeneratorType
@@ -13,7 +11,9 @@ from weakref import WeakSet
 
 from pyroaring import BitMap
 
-from .arguments import to_number
+from ...errors import ReplyError
+from ...utf8 import to_bytes, to_text
+from .arguments import Steps, shown, to_number
 from .backlog import Backlog, slice_seconds
 from .documents import Source, open_source, scalar
 from .expressions.filters import compile_filter
@@ -56,6 +56,7 @@ _BYTES_PER_INDEX: Final = 27_000
 _BYTES_PER_FIELD: Final = 1500
 _BYTES_PER_NUMBER: Final = 8
 _BYTES_PER_STRING: Final = 48
+_PARTIAL_DATA: Final = "Index contains partial data due to an indexing failure caused by insufficient memory"
 
 
 @lru_cache(maxsize=4096)
@@ -124,6 +125,7 @@ class Index:
         #: Running queries and cursors. Sweeps spare their documents, which would be missing from their results.
         self.readers: WeakSet[Reader] = WeakSet()
         self._spared = BitMap()  #: by the last sweep
+        self._lost = BitMap()  #: those that could not be spared, although their keys are still documents
         self._dead_since = 0  #: Unix milliseconds
         self._dead_bytes = 0  #: of the large ones
         self._large: dict[int, int] = {}  #: what each large live document has added to ``memory``
@@ -197,6 +199,19 @@ class Index:
             self._snapshot = self.live.copy()
         return self._snapshot
 
+    def check_open(self) -> None:
+        """Fail a query whose index has been dropped, since it may have read from one that was half taken apart."""
+        if self.dropped:
+            raise ReplyError(f"{shown(self.schema.name)}: the index was dropped while the query was running")
+
+    def check_kept(self, docs: Iterable[int]) -> None:
+        """Fail a query that would miss some of these results, because a sweep could not spare them."""
+        if self._lost and self._lost.intersect(BitMap(docs)):
+            raise ReplyError(
+                f"{shown(self.schema.name)}: results were lost, because open cursors and queries may hold only as "
+                "many old versions of documents as the index has documents"
+            )
+
     def source(self, key: bytes) -> Source | None:
         """The current value of a key, if it has the type of the index."""
         return open_source(self.schema, key, self.keyspace.get(0, key), self.keyspace.now)
@@ -243,14 +258,25 @@ class Index:
         """Whether ``catch_up`` is known to have nothing to do."""
         return self.backlog.is_empty() and not self._field_expiries.records
 
-    def catch_up(self, *, scan: bool | None = None) -> Iterator[None]:
-        """Take in all earlier writes, and hash fields that have expired but are not deleted yet. ``scan``: see
-        ``Backlog.catch_up``."""
-        yield from self.backlog.catch_up(scan=scan)
+    def await_documents(self) -> Steps[list[str]]:
+        """``catch_up`` for a query, which fails unless the index then has all its documents. Returns the warnings, if
+        ``search-on-oom`` accepts an index that lacks some."""
+        whole = yield from self.catch_up()
+        self.check_open()
+        if whole:
+            return []
+        if self.keyspace.options(SearchOptions).search_on_oom == "fail":
+            raise ReplyError(f"OOM the index '{shown(self.schema.name)}' cannot take in all keys under 'maxmemory'")
+        return [_PARTIAL_DATA]
+
+    def catch_up(self, *, scan: bool = True) -> Steps[bool]:
+        """``Backlog.catch_up``, which here also takes in hash fields that have expired but are not deleted yet."""
+        finished = yield from self.backlog.catch_up(scan=scan)
         if self._field_expiries.records:
             due = yield from self._field_expiries.between(0, self.keyspace.now - 1)
             self.backlog.note(self.keys[doc] for doc in due & self.live)
-            yield from self.backlog.catch_up(scan=scan)
+            yield from self.backlog.catch_up(scan=False)
+        return finished
 
     def update(self, key: bytes) -> Iterator[None] | None:
         """Make the index agree with the current value of a key that has one of its prefixes.
@@ -300,7 +326,7 @@ class Index:
                     prepared = self.fields[field.name].prepare(values)
             except Unindexable as failure:
                 self._count_failure(field, failure, source.key)
-                if failure.whole:
+                if failure.whole and values != [b""]:  # Programs write an empty value for one that is missing.
                     return None
             found.append((field, values, prepared))
         return found
@@ -337,7 +363,7 @@ class Index:
         if not isinstance(value, bytes):
             return value
         if not field.unf:
-            value = value.decode("utf-8", "surrogateescape").casefold().encode("utf-8", "surrogateescape")
+            value = to_bytes(to_text(value).casefold())
         return _shared(value) if field.kind == "TAG" and len(value) <= _SHARED_BYTES else value
 
     def _add_score_and_payload(self, doc: int, source: Source) -> None:
@@ -418,9 +444,9 @@ class Index:
 
     def _sweep(self) -> Iterator[None]:
         dead, self._dead, self._dead_bytes = self._dead | self._spared, BitMap(), 0
-        self._spared, self._dead_since = BitMap(), self.keyspace.now
-        for reader in self.readers:
-            self._spared |= dead & reader.needed
+        needed = BitMap().union(BitMap(), *(reader.needed for reader in self.readers))
+        self._spared, self._dead_since = dead & needed, self.keyspace.now
+        self._lost &= needed
         if len(self._spared) > _SWEEP_THRESHOLD + len(self.keys):  # open cursors must not hold memory without end
             self._spared = BitMap()
         if not (dead := dead - self._spared) and self._spared:
@@ -432,7 +458,9 @@ class Index:
             documents -= dead
         tables = self._tables()
         for count, doc in enumerate(dead):
-            self.retired.pop(doc)
+            key = self.retired.pop(doc)
+            if doc in needed and key in self.ids:
+                self._lost.add(doc)
             self.value_bytes -= sum(_size(table.pop(doc)) for table in tables)
             if count * len(tables) % _SLICE < len(tables):
                 yield

@@ -1,14 +1,10 @@
 """The ``search-*`` options, under the names that Redis 8 gives them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 from ...config.kinds import LONG_MAX, BadValue, Choice, Flag, Integer, Kind, Text
 from ...config.schema import IMMUTABLE, Option, Table
-
-T = TypeVar("T")
 
 #: The largest number of results; FT.CONFIG shows it as "unlimited".
 UNLIMITED: Final = 1 << 31
@@ -21,7 +17,7 @@ _NO_ITERATORS: Final = "queries are evaluated on bitmaps"
 _OWN_LAYOUT: Final = "indexes have another layout here"
 _BUILT_IN: Final = "only the built-in scorers and tokenizers exist"
 _NO_COORDINATOR: Final = "shards are asked over the cluster's own connections"
-_NO_MEMORY_CHECK: Final = "queries and indexing go on above maxmemory"
+_NO_MEMORY_CHECK: Final = "the scan of existing keys pauses at maxmemory, until there is room"
 _GROWS: Final = "indexes grow as needed"
 
 
@@ -35,7 +31,7 @@ class _Scorer(Choice):
         return name
 
 
-def _internal(name: str, kind: Kind[T], default: T, why: str) -> Option[T]:
+def _internal[T](name: str, kind: Kind[T], default: T, why: str) -> Option[T]:
     """An option whose name in Redis begins with ``search-_``."""
     return Option(
         kind, default, "An internal setting of Redis.", aliases=(f"search-_{name}",), hidden=True, no_effect=why
@@ -45,11 +41,17 @@ def _internal(name: str, kind: Kind[T], default: T, why: str) -> Option[T]:
 class SearchOptions(Table, title="search"):
     """Limits and defaults of queries."""
 
-    search_timeout = Option(_COUNT, 500, "Milliseconds that a query may run. 0: no limit.")
+    search_timeout = Option(_COUNT, 0, "Milliseconds that a query may run. 0: no limit.")
     search_on_timeout = Option(
         Choice("return", "fail", "return-strict"),
-        "return",
+        "fail",
         "Whether a query that times out returns partial results or an error. return-strict is the same as return.",
+    )
+    search_on_oom = Option(
+        Choice("return", "fail", "ignore"),
+        "fail",
+        "Whether a query returns partial results or an error while maxmemory keeps existing keys out of its index. "
+        "ignore is the same as return.",
     )
     search_default_dialect = Option(Integer(1, 4), 1, "The dialect of queries without DIALECT.")
     search_default_scorer = Option(
@@ -60,8 +62,12 @@ class SearchOptions(Table, title="search"):
         "The scorer of queries without SCORER.",
     )
     search_bm25std_tanh_factor = Option(Integer(1, 10_000), 4, "BM25STD.TANH divides scores by this before tanh.")
-    search_min_prefix = Option(_POSITIVE, 2, "The minimum length of a prefix, suffix or infix in a query.")
-    search_max_prefix_expansions = Option(_POSITIVE, 200, "The maximum number of terms that a pattern expands to.")
+    search_min_prefix = Option(_POSITIVE, 1, "The minimum length of a prefix, suffix or infix in a query.")
+    search_max_prefix_expansions = Option(
+        _POSITIVE,
+        200_000,
+        "The most terms that patterns expand to. Further ones are an error, or are ignored if you give this option.",
+    )
     search_min_stem_len = Option(Integer(2), 4, "Shorter words are not stemmed.")
     search_min_phonetic_term_len = Option(_POSITIVE, 3, "Shorter words are not matched phonetically.")
     search_multi_text_slop = Option(
@@ -96,9 +102,6 @@ class SearchOptions(Table, title="search"):
         _COUNT, 30_000, "Milliseconds to wait for connections to all shards.", no_effect=_NO_COORDINATOR
     )
     search_connect_timeout = Option(_COUNT, 10_000, "Milliseconds to connect to a shard.", no_effect=_NO_COORDINATOR)
-    search_on_oom = Option(
-        Choice("return", "fail", "ignore"), "return", "What a query does above maxmemory.", no_effect=_NO_MEMORY_CHECK
-    )
     search_monitor_expiration = Option(
         Flag(), True, "Leaves expired keys and fields out of results.", no_effect="they are always left out"
     )

@@ -1,7 +1,5 @@
 """The definition of an index: which keys it covers and which fields it has."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
@@ -118,8 +116,8 @@ class Schema:
         )
 
     def words(self) -> list[bytes]:
-        """The FT.CREATE request for this schema, without its synonyms. Versions before 0.4.0 and Redis misread it if a
-        field is named like an option of the one before: see ``definition_requests``."""
+        """The FT.CREATE request for this schema, without its synonyms. Redis misreads it if a field is named like an
+        option of the one before: see ``definition_requests``."""
         words = [b"FT.CREATE", self.name, b"ON", b"JSON" if self.on_json else b"HASH"]
         words += [b"PREFIX", b"%d" % len(self.prefixes), *self.prefixes, *self.flags()]
         words += _valued(

@@ -1,12 +1,11 @@
 """The indexes of an engine, and their aliases. The query engine is imported when the first one is created."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from shardkv.acl.selector import READ, WRITE, Selector
+from shardkv.cluster.proxy.remote_requests import LOCKED
 from shardkv.module import Context, Keyspace, Reader, ReplyError, Service, Writer
 from shardkv.values.globs import glob
 
@@ -90,7 +89,7 @@ class Indexes(Service, name="ft_index0", version=23):
 
     def _rebuild(self, index: Index) -> None:
         self._close(index)
-        self._add(index.schema).backlog.start_scan(awaited=True)
+        self._add(index.schema).backlog.start_scan(rebuild=True)
 
     def changed(self, db: int, keys: Iterable[bytes]) -> None:
         if db == 0 and len(self.indexes) == 1:
@@ -215,4 +214,13 @@ def open_index(ctx: Context, name: bytes, missing: str = "") -> Index:
     check_rights(ctx, index.schema)
     index.uses += 1
     index.used_at = ctx.now
+    return index
+
+
+def open_for_query(ctx: Context, name: bytes, missing: str = "") -> Index:
+    """``open_index`` for a command that waits for the scan of existing keys. That would delay all clients who share a
+    connection between two nodes, so the other node gets the error that makes it ask again on a dedicated one."""
+    index = open_index(ctx, name, missing)
+    if ctx.session.shares_link and index.backlog.scanning and not ctx.inside:
+        raise ReplyError(LOCKED)
     return index

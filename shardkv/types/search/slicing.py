@@ -8,25 +8,21 @@ Besides the work on one document, these parts of search are not sliced:
   group (TOLIST, COUNT_DISTINCT)
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from heapq import merge
 from itertools import chain, islice
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from shardkv.resp.encoder import encode
 from shardkv.resp.replies import EncodedParts
 
 from .arguments import Steps
 
-T = TypeVar("T")
-
 MERGED_PER_SLICE: Final = 128
 _RUN: Final = 1024
 
 
-def in_slices(values: Iterator[T], count: int) -> Steps[list[T]]:
+def in_slices[T](values: Iterator[T], count: int) -> Steps[list[T]]:
     """All values, computed ``count`` at a time."""
     found: list[T] = []
     while more := list(islice(values, max(1, count))):
@@ -64,7 +60,7 @@ def pieces_of(reply: Any, resp3: bool, leaf: Callable[[Any], Any], map_type: typ
             unread.pop()
 
 
-def finished(steps: Steps[T]) -> T:
+def finished[T](steps: Steps[T]) -> T:
     """The result of work that is known to be short, without a break."""
     try:
         while True:
@@ -82,7 +78,7 @@ def release(*lists: list[Any]) -> Iterator[None]:
             yield
 
 
-def drained(run: list[T]) -> Iterator[T]:
+def drained[T](run: list[T]) -> Iterator[T]:
     """The items of a list, which lets go of each: freeing a million at once would take too long."""
     run.reverse()
     while run:

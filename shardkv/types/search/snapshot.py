@@ -3,15 +3,13 @@
 Version 23 has no place for INDEXALL, EPSILON, SQ8 or SVS-VAMANA. An index with one of them gets a flag of ours and is
 followed by its FT.CREATE request; Redis cannot load such a file.
 
-Versions before 0.4.0 read the fields back through FT.CREATE, so they are written in an order that it can express. If
-that is not their own, their positions are in bits of their flags that other readers ignore.
+The fields are stored in an order that FT.CREATE can express. If that is not their own, their
+positions are in bits of their flags that other readers ignore.
 """
-
-from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from shardkv.module import Malformed, Reader, ReplyError, Writer
 
@@ -23,7 +21,7 @@ from .vectors.elements import ELEMENTS, METRICS
 from .vectors.spec import HNSW_COMPRESSIONS, SVS, VectorSpec
 
 #: A schema and its aliases.
-Definition: TypeAlias = tuple[Schema, list[bytes]]
+type Definition = tuple[Schema, list[bytes]]
 
 _KINDS: Final = {"TEXT": 1, "NUMERIC": 2, "GEO": 4, "TAG": 8, "VECTOR": 16, "GEOSHAPE": 32}
 _FIELD_FLAGS: Final = {

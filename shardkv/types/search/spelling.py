@@ -1,13 +1,12 @@
 """FT.SPELLCHECK: for each word of a query that no document has, similar words of the index and of dictionaries."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
-from typing import Final, TypeAlias
+from typing import Final
 
 from shardkv.module import Context, ReplyError, Simple
 from shardkv.resp.replies import Reply
+from shardkv.utf8 import to_text
 
 from .arguments import Arguments, Steps, shown
 from .dictionaries import Dictionaries
@@ -16,13 +15,13 @@ from .query.nodes import Tags, Term
 from .query.options import QueryOptions
 from .query.parser import parse_query
 from .query.running import Deadline
-from .service import open_index
+from .service import open_for_query
 from .slicing import encoded, in_slices
 from .text import loops
 from .text.words import fold
 
 #: A shard's number of documents and, for each word, the documents with each similar word; None if it has the word.
-Findings: TypeAlias = tuple[int, list[dict[bytes, int] | None]]
+type Findings = tuple[int, list[dict[bytes, int] | None]]
 
 _KEYWORDS: Final = (b"TERMS", b"DISTANCE", b"DIALECT", b"FULLSCOREINFO", b"TIMEOUT")
 _WORDS_PER_SLICE: Final = 256
@@ -32,7 +31,7 @@ class SpellCheck:
     """One request."""
 
     def __init__(self, ctx: Context, words: list[bytes]) -> None:
-        self._index = open_index(ctx, words[1], "Unknown Index name")
+        self._index = open_for_query(ctx, words[1], "Unknown Index name")
         self.options = QueryOptions(ctx.options(SearchOptions))
         self._distance, self._raw_counts = 1, False
         self._lists: dict[bytes, list[set[bytes]]] = {b"INCLUDE": [], b"EXCLUDE": []}
@@ -72,7 +71,7 @@ class SpellCheck:
 
     def find(self) -> Steps[Findings]:
         """What this node's documents and dictionaries suggest. Words that the timeout leaves unchecked get nothing."""
-        yield from self._index.catch_up()
+        yield from self._index.await_documents()
         self._index.note_dialect(self.options.dialect)
         deadline = Deadline(self._index, self.options, [])
         found: list[dict[bytes, int] | None] = []
@@ -85,10 +84,10 @@ class SpellCheck:
         text = self._index.text
         if (yield from text.documents(term.text)):
             return None
-        wanted = term.text.decode(errors="surrogateescape")
+        wanted = to_text(term.text)
 
         def is_near(word: bytes) -> bool:
-            return loops.within_distance(word.decode(errors="surrogateescape"), wanted, self._distance)
+            return loops.within_distance(to_text(word), wanted, self._distance)
 
         counts: dict[bytes, int] = {}
         for words in map(list, self._lists[b"INCLUDE"]):

@@ -1,7 +1,5 @@
 """The value of FT.SUGADD: strings with scores, found by prefix."""
 
-from __future__ import annotations
-
 import math
 from array import array
 from collections.abc import Iterable, Iterator
@@ -12,6 +10,7 @@ from typing import Final, Self
 from sortedcontainers import SortedList
 
 from shardkv.module import Malformed, Reader, Value, Writer
+from shardkv.utf8 import to_bytes, to_text
 
 from .arguments import Steps
 
@@ -26,7 +25,7 @@ _BYTES_PER_ENTRY: Final = 270
 
 def folded(text: bytes) -> str:
     """A string as it is compared."""
-    return text.decode(errors="surrogateescape").lower()
+    return to_text(text).lower()
 
 
 def _single(number: float) -> float:
@@ -64,7 +63,7 @@ class Suggestions(Value, name="trietype0", version=1):
     def complete(self, prefix: bytes, most: int, fuzzy: bool) -> Steps[list[tuple[bytes, float, bytes]]]:
         """The best completions with their scores and payloads. ``fuzzy`` allows one edit in the prefix."""
         wanted = folded(prefix)
-        exact = wanted.encode(errors="surrogateescape")
+        exact = to_bytes(wanted)
         best: list[tuple[float, bytes, bytes]] = []
         for page in self._pages(self._variants(wanted) if fuzzy else [wanted]):
             for key, text in page:

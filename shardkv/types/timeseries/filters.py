@@ -1,14 +1,10 @@
 """Filter expressions, which select series by their labels."""
 
-from __future__ import annotations
-
-from typing import TypeAlias
-
 from .arguments import refusal
 from .series import Series
 
 #: Series with their keys.
-Found: TypeAlias = list[tuple[bytes, Series]]
+type Found = list[tuple[bytes, Series]]
 
 
 def _values(text: bytes) -> list[bytes]:

@@ -4,12 +4,10 @@ Each has two halves: ``rows`` runs on every shard for its series; ``reply`` runs
 combines the rows. A node without a cluster runs both, so a cluster gives the same result as a single node.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Generator, Iterable
 from itertools import compress, repeat, takewhile
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final
 
 from ...module import Context
 from ...resp.encoder import encode
@@ -26,9 +24,8 @@ from .samples import reverse
 from .series import Labels
 from .shortcuts import last_entries, render_array, render_entry, render_labels, short_range
 
-T = TypeVar("T")
-Steps: TypeAlias = Generator[Any, Any, T]
-Rows: TypeAlias = dict[bytes, Any]
+type Steps[T] = Generator[Any, Any, T]
+type Rows = dict[bytes, Any]
 
 #: Words that end the list of SELECTED_LABELS.
 _KEYWORDS: Final = frozenset(

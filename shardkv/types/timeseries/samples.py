@@ -3,20 +3,18 @@
 Queries pass such runs from step to step and between shards, so that no Python object is made per sample.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator
 from itertools import starmap
 from operator import itemgetter
 from struct import Struct
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from ...extensions import is_compiled
 from .notation import format_value
 
-Sample: TypeAlias = tuple[int, float]
+type Sample = tuple[int, float]
 
 SAMPLE: Final = Struct("<qd")
 WIDTH: Final = SAMPLE.size

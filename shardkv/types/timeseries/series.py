@@ -1,9 +1,7 @@
 """The value of a time series key."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
-from typing import Final, Self, TypeAlias
+from typing import Final, Self
 
 from ...errors import WrongType
 from ...extensions import SharedField
@@ -15,7 +13,7 @@ from .buckets import catch_up, lags, store
 from .options import POLICIES
 from .timeline import Timeline
 
-Labels: TypeAlias = tuple[tuple[bytes, bytes], ...]
+type Labels = tuple[tuple[bytes, bytes], ...]
 
 # Bytes of the objects around the data.
 _SERIES_BYTES: Final = 400

@@ -1,11 +1,9 @@
 """Replies with several values per timestamp: several aggregations of one series, or several series side by side."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Generator, Iterator
 from copy import copy
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from .aggregation import ZERO_IF_EMPTY
 from .notation import format_value
@@ -15,7 +13,7 @@ from .samples import MAX_TIME, WIDTH, Sample, offset_of, render, sample_at
 from .timeline import Timeline
 
 #: A series, the open bucket that LATEST adds to it, and its aggregations: one column each.
-Source: TypeAlias = tuple[Timeline, Sample | None, tuple[int, ...]]
+type Source = tuple[Timeline, Sample | None, tuple[int, ...]]
 
 _CELLS_PER_STEP: Final = 1000
 

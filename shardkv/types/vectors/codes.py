@@ -3,20 +3,18 @@
 All arithmetic is rounded to single precision at each step, so codes and distances match Redis's exactly.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Iterable, Iterator
 from enum import IntEnum
 from itertools import chain
 from math import isinf, sqrt
 from operator import add, mul, truediv
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from ...extensions import is_compiled
 
 if TYPE_CHECKING:
-    Singles: TypeAlias = array[float]
+    type Singles = array[float]
 
 #: The largest quantized value.
 TOP: Final = 127
@@ -74,14 +72,14 @@ def groups(products: Singles, size: int) -> Iterator[Singles]:
     for start in range(0, size, 4):
         sums = products[start:whole:size]
         for place in range(start + 1, start + 4):
-            sums = singles(map(add, sums, products[place:whole:size]))
+            sums = singles(map(add, sums, products[place:whole:size], strict=False))
         yield sums
     yield products[whole:]
 
 
 def encode(vector: Singles, coding: int) -> tuple[bytes, float, float]:
     """Quantize a vector into the fields of a ``Code``. If its norm is zero or overflows, it counts as all zeros."""
-    length = single(sqrt(rounded_sum(chain.from_iterable(groups(singles(map(mul, vector, vector)), 4)))))
+    length = single(sqrt(rounded_sum(chain.from_iterable(groups(singles(map(mul, vector, vector, strict=False)), 4)))))
     if length:
         vector = singles(number / length for number in vector)
     else:
@@ -112,5 +110,5 @@ def decode(code: Code, coding: Coding, dimension: int) -> Singles:
         vector = array("f", code.data)
     else:
         scaled = singles(number * code.scale for number in memoryview(code.data).cast("b"))
-        vector = singles(map(truediv, scaled, (float(TOP),) * dimension))
+        vector = singles(map(truediv, scaled, (float(TOP),) * dimension, strict=False))
     return singles(number * code.length for number in vector)

@@ -4,8 +4,6 @@ For example: ``.year >= 1980 and .genre in ["action", "drama"]``. An expression 
 numeric context a string is parsed as a number, or is 0.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -31,8 +29,7 @@ _NUMERIC: Final = re.compile(rb"\s*[-+.0-9iInN]")
 #: The most operators, parentheses, fields and constants of an expression, and the most items of all its lists.
 MAX_TERMS: Final = 10_000
 MAX_ITEMS: Final = 100_000
-#: A run of list items that are short numbers without an exponent, each with its comma. The groups are not
-#: possessive: Python 3.11.2 would then keep a part of the item that does not match.
+#: A run of list items that are short numbers without an exponent, each with its comma.
 _SIMPLE_NUMBERS: Final = re.compile(rb"(?: ?-?[0-9]{1,30}+(?:\.[0-9]{1,30}+)?,){1,1000}")
 #: The same for strings without escapes, all in the same quotes.
 _SIMPLE_STRINGS: Final = re.compile(rb"""(?= ?(["']))(?: ?\1[^"'\\]*+\1,){1,1000}""")

@@ -1,7 +1,5 @@
 """Arguments shared by the vector set commands."""
 
-from __future__ import annotations
-
 from array import array
 from math import isinf
 from sys import byteorder
@@ -78,5 +76,5 @@ def _numbers(words: list[bytes]) -> Singles:
             if not number or isinf(number):
                 parse_float(word)  # it may be too small or too large
         return singles(numbers)
-    except (NotAFloat, ValueError):
+    except NotAFloat, ValueError:
         raise BadVector from None

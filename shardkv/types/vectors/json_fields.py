@@ -4,15 +4,13 @@ As in Redis, names are compared verbatim, only single-letter escapes are decoded
 ignored. If the JSON before the field is invalid, the field counts as missing.
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from ...extensions import is_compiled
 
 #: A number (also of true and false), a string, null, or a list of these.
-Value: TypeAlias = "float | bytes | tuple[Value, ...] | None"
+type Value = float | bytes | tuple[Value, ...] | None
 
 _SPACE: Final = re.compile(rb"[ \t-\r]*")
 _STRING: Final = re.compile(rb'"((?:[^"\\]|\\.)*+)"', re.DOTALL)

@@ -3,8 +3,6 @@
 Each output dimension is the dot product with a row of a Hadamard matrix.
 """
 
-from __future__ import annotations
-
 from array import array
 from math import sqrt
 from operator import mul
@@ -24,7 +22,7 @@ def project(weights: bytes, vector: Singles) -> Singles:
     """Multiply a vector with the weight matrix."""
     size = 4 * len(vector)
     rows = (array("f", weights[start : start + size]) for start in range(0, len(weights), size))
-    return singles(rounded_sum(singles(map(mul, row, vector))) for row in rows)
+    return singles(rounded_sum(singles(map(mul, row, vector, strict=False))) for row in rows)
 
 
 if not TYPE_CHECKING and is_compiled(".kernels", __package__):

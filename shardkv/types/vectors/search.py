@@ -4,25 +4,23 @@ As in Redis, the distance is 0 for the same direction and 2 for the opposite one
 compiled and Python versions give the same result.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Callable, Iterable, Sequence
 from heapq import heappop, heappush, heappushpop
 from itertools import chain
 from operator import mul
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from ...extensions import is_compiled
 from .codes import TOP, Code, Coding, groups, rounded_sum, single, singles
 
 if TYPE_CHECKING:
-    Places: TypeAlias = array[int]
+    type Places = array[int]
     #: Links by place and layer.
-    Links: TypeAlias = list[tuple[Places, ...]]
+    type Links = list[tuple[Places, ...]]
 
 #: A distance and the place that has it.
-Found: TypeAlias = tuple[float, int]
+type Found = tuple[float, int]
 
 _FARTHEST: Final = 2.0
 
@@ -76,13 +74,13 @@ def _between(one: Code, other: Code, coding: Coding, dimension: int) -> float:
         differing = int.from_bytes(one.data, "little") ^ int.from_bytes(other.data, "little")
         return single(single(differing.bit_count() * 2) / dimension)
     if coding is Coding.FLOATS:
-        first, second, rest = groups(singles(map(mul, array("f", one.data), array("f", other.data))), 8)
+        first, second, rest = groups(singles(map(mul, array("f", one.data), array("f", other.data), strict=False)), 8)
         product = single(rounded_sum(chain(first, rest)) + rounded_sum(second))
         distance = single(1.0 - product)
         return distance if distance == distance else _FARTHEST
     if not one.scale or not other.scale:
         return 1.0
-    whole = sum(map(mul, memoryview(one.data).cast("b"), memoryview(other.data).cast("b")))
+    whole = sum(map(mul, memoryview(one.data).cast("b"), memoryview(other.data).cast("b"), strict=False))
     scale = single(single(one.scale / TOP) * single(other.scale / TOP))
     distance = single(1.0 - single(single(whole) * scale))
     return 0.0 if distance < 0 else distance if distance <= _FARTHEST else _FARTHEST

@@ -1,7 +1,5 @@
 """VSIM: the elements whose vectors are nearest."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
@@ -11,6 +9,7 @@ from ...declaration.grammar import double, flag, integer, maybe, one_of, value
 from ...errors import NotAFloat, ReplyError
 from ...module import Context
 from ...resp.numbers import INT64_MAX, parse_float, parse_int_or
+from ...utf8 import to_text
 from .codes import single
 from .declaration import module
 from .given import KEY, read_vector
@@ -91,7 +90,7 @@ def _filter(text: bytes) -> Filter:
         return Filter(text)
     except BadFilter as fault:
         rest = text[fault.place if fault.place < len(text) else 0 :]
-        shown = rest.decode("utf-8", "surrogateescape")
+        shown = to_text(rest)
         raise ReplyError(f"ERR syntax error in FILTER expression near: {shown}") from None
 
 

@@ -4,16 +4,13 @@ A graph search cannot pause. So it runs with the verdicts that are known and not
 are evaluated with pauses, and the search runs again, until it needs no more. That last run sees the set as it is then.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     from .filters import Filter
 
-T = TypeVar("T")
 
 #: A filter with more terms is evaluated in slices.
 AT_ONCE_TERMS: Final = 64
@@ -27,7 +24,7 @@ class _TooManyUnknown(Exception):
     """Ends a run early."""
 
 
-def with_pauses(wanted: Filter, run: Callable[[Callable[[bytes | None], bool]], T]) -> Generator[None, None, T]:
+def with_pauses[T](wanted: Filter, run: Callable[[Callable[[bytes | None], bool]], T]) -> Generator[None, None, T]:
     """The result of ``run(wanted)``."""
     verdicts: dict[bytes | None, bool] = {}
     unknown: dict[bytes | None, None] = {}

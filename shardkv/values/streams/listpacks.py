@@ -5,8 +5,6 @@ each entry its flags, its distance from the node's id in milliseconds and sequen
 first's, its values, and how many elements these were.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 
@@ -57,7 +55,7 @@ def read_node(first: int, blob: bytes) -> Node:
     elements = iter(decode(blob))
     try:
         return _from_elements(first, elements, len(blob))
-    except (StopIteration, ValueError):
+    except StopIteration, ValueError:
         raise Malformed("an incomplete stream node") from None
 
 

@@ -9,12 +9,10 @@ the same entries: so each knows the size of the listpack that Redis would hold, 
 Redis, deleted entries are freed at once.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 
 import msgpack
 
@@ -22,7 +20,7 @@ from ...extensions import SharedField, is_compiled
 from .ids import MAX_ID, SEQ_BITS, SEQ_MASK, as_signed
 
 #: ``[milliseconds, sequence, value ...]`` or ``[milliseconds, sequence, [field ...], value ...]``.
-RawEntry: TypeAlias = list[Any]
+type RawEntry = list[Any]
 
 #: Maximum total size of an entry's fields and values.
 ENTRY_BYTES_MAX: Final = 1 << 30
@@ -38,7 +36,7 @@ NODE_OVERHEAD: Final = 330
 NAME_OVERHEAD: Final = 48
 
 #: What holds the entries of a node that can grow.
-Buffer: TypeAlias = bytearray
+Buffer = bytearray
 if not TYPE_CHECKING and is_compiled("..movable_bytes", __package__):
     from ..movable_bytes import MovableBytes as Buffer
 

@@ -1,19 +1,17 @@
 """Types that describe differences in replies and keyspace events."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from math import copysign
 from re import fullmatch
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from tests.support.wire_replies import Push, Refusal
 
 from .replies import canonical, leaves, number
 
 #: Channel and payload of a key event.
-Event: TypeAlias = tuple[bytes, bytes]
+type Event = tuple[bytes, bytes]
 
 #: The prefix of a request that blocked before it got its reply.
 WAITED: Final = b"waited:"

@@ -1,11 +1,9 @@
 """Compares the encodings, digests and keyspace events of the two sides."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from itertools import groupby
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from tests.support.engine_client import decode, decode_all
 from tests.support.wire_replies import Push
@@ -15,7 +13,7 @@ from .pools import ALL_KEYS
 from .replies import equal
 from .sides import LISTENER, Side, now
 
-Compare: TypeAlias = Callable[[str, Sequence[bytes], Any, Any], None]
+type Compare = Callable[[str, Sequence[bytes], Any, Any], None]
 
 WHOLE: Final = ((b"DEBUG", b"DIGEST"), (b"DBSIZE",))
 

@@ -1,14 +1,9 @@
 """From a failing sequence to one in which every step is needed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def shrunk(items: Sequence[T], fails: Callable[[Sequence[T]], bool]) -> list[T]:
+def shrunk[T](items: Sequence[T], fails: Callable[[Sequence[T]], bool]) -> list[T]:
     """The items that are left when no chunk can be taken away without ``fails`` becoming false."""
     kept = list(items)
     size = max(1, len(kept) // 2)
@@ -23,7 +18,7 @@ def shrunk(items: Sequence[T], fails: Callable[[Sequence[T]], bool]) -> list[T]:
             return kept
 
 
-def _without_chunks(kept: list[T], size: int, fails: Callable[[Sequence[T]], bool]) -> list[T]:
+def _without_chunks[T](kept: list[T], size: int, fails: Callable[[Sequence[T]], bool]) -> list[T]:
     """One pass from the end, each chunk left out if the rest still fails."""
     end = len(kept)
     while end > 0:

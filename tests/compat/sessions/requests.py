@@ -1,13 +1,11 @@
 """Random requests of a client and of the administrator, on few keys, so that clients meet."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from itertools import count
 from random import Random
-from typing import Final, TypeAlias
+from typing import Final
 
-Request: TypeAlias = list[str]
+type Request = list[str]
 
 
 def _listed(text: str) -> list[str]:

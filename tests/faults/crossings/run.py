@@ -1,7 +1,5 @@
 """A cluster beside its model: writes to both, and compares them."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from random import Random
 
@@ -165,7 +163,7 @@ class Run:
     def _check_keys(self, node, keys):
         def stored():
             """Hidden keys count too; they are deleted in the background."""
-            return sum(map(node.request, *zip(*counts, strict=True))) == len(keys)
+            return sum(map(node.request, *zip(*counts, strict=True), strict=False)) == len(keys)
 
         counts = [("CLUSTER", "COUNTKEYSINSLOT", key_slot(tag.encode())) for tag in TAGS]
         wait_for(stored, PATIENCE, f"{node} holds {len(keys)} keys")

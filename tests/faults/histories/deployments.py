@@ -1,7 +1,5 @@
 """The clusters that promise strict serializability."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
@@ -24,6 +22,7 @@ class Deployment:
     entrance: str = "port"
     shares_hosts: bool = False
     loses_files: bool = False  #: its faults are older disks and resets
+    derives: bool = False  #: its nodes are given no option that they can derive
 
     @property
     def hosts(self) -> tuple[str, ...]:
@@ -33,6 +32,7 @@ class Deployment:
         )
 
 
+_DERIVED: Final = ("save", "appendonly", "appendfsync", "shutdown-on-sigterm")
 _SINGLE_ENDPOINT: Final = {"cluster_proxy": "yes", "cluster_proxy_cross_slot": "yes"}
 DEPLOYMENTS: Final = {
     "quorum": Deployment(3, 1, _SINGLE_ENDPOINT | {"durability": "quorum"}),
@@ -41,6 +41,7 @@ DEPLOYMENTS: Final = {
         3, 2, _SINGLE_ENDPOINT | {"durability": "quorum", "min_replicas_to_write": 1}, shares_hosts=True
     ),
     "files": Deployment(1, 2, {"durability": "quorum", "min_replicas_to_write": 1}, "endpoint-port", loses_files=True),
+    "defaults": Deployment(1, 2, entrance="endpoint-port", derives=True),
     "disk": Deployment(3, 0, _SINGLE_ENDPOINT),
 }
 
@@ -55,6 +56,8 @@ class Deployed(World):
         super().__init__(Node, network, sides, **options)
         self.deployment = deployment
         for server in self.servers:
+            for name in _DERIVED if deployment.derives else ():
+                del server.options[name]
             if deployment.entrance not in server.options:
                 server.options[deployment.entrance] = free_port()
 

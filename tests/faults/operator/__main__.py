@@ -1,7 +1,5 @@
 """``python -m tests.faults.operator [--seed N] [--seeds COUNT] [--verbose]``. Exits with 1 if a seed fails."""
 
-from __future__ import annotations
-
 import argparse
 import random
 import shutil
@@ -34,7 +32,7 @@ def main() -> int:
             folder, story, began = Path(tempfile.mkdtemp(prefix="shardkv-operator-")), [], time.monotonic()
             try:
                 commands = live_through(hosts, folder, seed, story.append)
-            except (AssertionError, OSError):
+            except AssertionError, OSError:
                 failed += 1
                 print(*story, traceback.format_exc(), f"FAILED: {story[0]}; see {folder}", sep="\n", flush=True)
                 continue

@@ -1,7 +1,5 @@
 """The deployments. Clients find the primary of each by Sentinel's protocol."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import Any, Final
@@ -18,7 +16,8 @@ from tests.support.wire import Client
 
 HOSTS: Final = ("host0", "host1", "host2")
 NAME: Final = "mymaster"
-_COMMON: Final = {"save": "", "appendonly": "yes", "repl_diskless_sync_delay": 0, "protected_mode": "no"}
+_COMMON: Final = {"repl_diskless_sync_delay": 0, "protected_mode": "no"}
+_AOF: Final = {"save": "", "appendonly": "yes"}
 
 
 class Trio:
@@ -75,7 +74,7 @@ def _ask(server: Server, *words: str) -> Any:
 
 class Shardkv(Trio):
     def __init__(self, network: Network, **options: OptionValue) -> None:
-        own = {"cluster_enabled": "yes", "cluster_node_timeout": NODE_TIMEOUT_MS, "shutdown_on_sigterm": "failover"}
+        own = {"cluster_enabled": "yes", "cluster_node_timeout": NODE_TIMEOUT_MS}
         nodes: list[Server] = [Node(**_COMMON | own | options, endpoint_port=free_port()) for _ in HOSTS]
         super().__init__(network, nodes, nodes)
 
@@ -117,7 +116,7 @@ class _FromFile(Redis88):
 
 class RedisWithSentinels(Trio):
     def __init__(self, network: Network, **options: int) -> None:
-        lines = [f'{name.replace("_", "-")} "{value}"' for name, value in (_COMMON | options).items()]
+        lines = [f'{name.replace("_", "-")} "{value}"' for name, value in (_COMMON | _AOF | options).items()]
         servers: list[Server] = [_FromFile(*lines)]
         first = f"{network.address(HOSTS[0])} {servers[0].port}"
         servers += [_FromFile(*lines, f"replicaof {first}") for _ in HOSTS[1:]]
@@ -133,8 +132,8 @@ class RedisWithSentinels(Trio):
 
 
 KINDS: Final = {
-    "shardkv": Shardkv,
-    "quorum": lambda network: Shardkv(network, durability="quorum"),
+    "defaults": Shardkv,
+    "local": lambda network: Shardkv(network, durability="local"),
     "production": InProduction,
     "sentinel": RedisWithSentinels,
     "sentinel-min-replicas": lambda network: RedisWithSentinels(

@@ -21,8 +21,19 @@ import sys
 import sysconfig
 import types
 
+import psutil
+
+# psutil has its own code for macOS. Here it keeps that for Linux, with a path to /proc that is not hidden.
+psutil.PROCFS_PATH = "//proc"
 sysconfig.get_config_vars()  # it would look for macOS's later
-_epoll, _pidfd_open, _open, _fsync = select.epoll, os.pidfd_open, io.open, os.fsync
+_epoll, _open, _fsync, _libc = select.epoll, io.open, os.fsync, ctypes.CDLL(None, use_errno=True)
+
+
+def _pidfd_open(pid):
+    """The Python of conda-forge lacks ``os.pidfd_open``."""
+    if (fd := _libc.syscall(434, pid, 0)) < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return fd
 
 
 def _note(line):
@@ -153,7 +164,7 @@ builtins.open = io.open = _without_proc(_open)
 os.stat = _without_proc(os.stat)
 for _group in (os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks):
     _group.add(os.stat)
-for _name in ("rounds", "io_threads", "client_table"):
+for _name in ("rounds", "io_threads", "client_table", "sync_jobs"):
     sys.modules[f"shardkv_node.clients.{_name}"] = None
 resource.setrlimit(resource.RLIMIT_NOFILE, (256, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
 

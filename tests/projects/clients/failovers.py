@@ -1,7 +1,5 @@
 """Runs all programs at once through each fault, and compares what they could do afterwards."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import time
@@ -18,7 +16,7 @@ from tests.support.wire import Client
 from .libraries import LIBRARIES, Program
 
 #: The deployments, as ``three_hosts`` names them.
-OURS, THEIRS = "quorum", "sentinel"
+OURS, THEIRS = "defaults", "sentinel"
 #: A client works if this many steps in a row have succeeded. It has this many seconds for that.
 STEPS: Final = 25
 PATIENCE: Final = 30.0

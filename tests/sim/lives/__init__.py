@@ -11,7 +11,6 @@ With voters or quorum, at most one node may take writes for a slot after any eve
 heal by itself, with every node in its shard. It must have every acknowledged write, except, without quorum, those that
 had not reached a new primary. A failure prints how to replay it.
 
-An operator helps only a node that has lost its files, a slot that a forced failover has left without an owner, and a
-node of an older release (``mixed_life.py``) where the manual says so. A disk is replaced only while no other fault
-lasts, and only in a life without such nodes. CI runs a sample.
+An operator helps only a node that has lost its files, and a slot that a forced failover has left without an owner. A
+disk is replaced only while no other fault lasts. CI runs a sample.
 """

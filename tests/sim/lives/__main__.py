@@ -1,7 +1,5 @@
 """``python -m tests.sim.lives``: run lives with consecutive seeds, and count the rare branches that they reach."""
 
-from __future__ import annotations
-
 import gc
 import secrets
 import sys
@@ -14,16 +12,13 @@ import click
 
 from tests.sim.lives.branches import BRANCHES
 from tests.sim.lives.life import Life
-from tests.sim.lives.mixed_life import MixedLife
 from tests.sim.lives.small_life import SmallLife
 from tests.sim.voter_world import Violation
 
 REPLAYED_STEPS = 25
 #: The large lives get this share of the CPU time.
 LARGE_SHARE = 0.25
-#: Every so many of the other lives has nodes of an older release.
-MIXED_EVERY = 10
-FLAGS = {Life: "", SmallLife: " --small", MixedLife: " --mixed"}
+FLAGS = {Life: "", SmallLife: " --small"}
 
 
 def run(kind, seed, *, with_logs):
@@ -49,17 +44,15 @@ def run(kind, seed, *, with_logs):
 @click.option("--minutes", type=float, default=10.0, show_default=True)
 @click.option("--replay", is_flag=True, help="Run only one life, and print all that its nodes log.")
 @click.option("--small", is_flag=True, help="Run only small lives.")
-@click.option("--mixed", is_flag=True, help="Run only small lives with nodes of an older release.")
-def main(seed, minutes, replay, small, mixed):
-    chosen = MixedLife if mixed else SmallLife if small else None
+def main(seed, minutes, replay, small):
+    chosen = SmallLife if small else None
     if replay:
         sys.exit(run(chosen or Life, seed, with_logs=True)[1])
     gc.set_threshold(100_000)
     end, reached, faults, failures, large_seconds = time.monotonic() + 60 * minutes, Counter(), Counter(), 0, 0.0
     for last in count(seed):
         began = time.process_time()
-        small_kind = SmallLife if last % MIXED_EVERY else MixedLife
-        kind = chosen or (small_kind if large_seconds > LARGE_SHARE * began else Life)
+        kind = chosen or (SmallLife if large_seconds > LARGE_SHARE * began else Life)
         world, has_failed = run(kind, last, with_logs=False)
         large_seconds += time.process_time() - began if kind is Life else 0
         reached, faults, failures = reached + world.reached, faults + world.faults, failures + has_failed

@@ -1,7 +1,5 @@
 """The rare branches of the cluster's rules, each with a part of the line that it logs."""
 
-from __future__ import annotations
-
 BRANCHES = {
     "a replica is elected": "Failover election won",
     "an election fails": "no majority of votes in time",
@@ -20,7 +18,7 @@ BRANCHES = {
     "a copy outside the in-sync set may not stand": "my copy is not in the in-sync set",
     "a restarted primary yields to a better copy": "has more data than I could restore",
     "a primary without replicas steps down": "No replica can follow",
-    "a replica without its data may not stand": "a full sync has discarded my data",
+    "a replica without its data may not stand": "a full sync has discarded its data",
     "a leader with an older disk is ignored": "does not know that it leads",
     "a voter with a disk from before it joined ends its ID": "that it does not remember",
     "a MEET waits for a ban": "CLUSTER MEET waits",

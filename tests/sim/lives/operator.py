@@ -1,7 +1,5 @@
 """An operator who keeps changing the cluster, whether or not all nodes are there."""
 
-from __future__ import annotations
-
 from shardkv.cluster.orders import (
     AddSlots,
     BumpEpoch,
@@ -63,14 +61,14 @@ class Operator:
     def _start_move(self, key, source, target):
         world = self.world
         world.diary.append((world.now, source, f"is told to move slot {key} to {target}"))
-        self.moves[key] = (world.move_keys if self._by_key else self._move_atomically)(key, source, target)
+        self.moves[key] = (world.move_keys if self._by_key else self._export_slot)(key, source, target)
         world.start(self.moves[key])
 
-    def _move_atomically(self, key, source, target):
+    def _export_slot(self, key, source, target):
         """Drop the move if its target is reset before the import begins. That node would keep the slot as a shard of
         its own, as it was told to, and could not return to its former one."""
         world = self.world
-        return world.move_atomically(key, source, target, lambda: world.shard_of(target) in self.homes.values())
+        return world.export_slot(key, source, target, lambda: world.shard_of(target) in self.homes.values())
 
     def _move_a_slot(self):
         world, dice = self.world, self.dice

@@ -1,7 +1,5 @@
 """A simulated cluster of a random shape, whose client never stops, and which is checked after every event."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from dataclasses import dataclass, replace
@@ -214,7 +212,7 @@ class LivingWorld(MigratingWorld):
         return slots_of(slots & (1 << len(self.keys)) - 1)
 
     def _carry_out(self, host, life, operation, slow):
-        is_paused = (host.name, operation.key) in self._in_transit and operation.value is not None
+        is_paused = (host.name, operation.key) in self.in_transit and operation.value is not None
         if self._serves(host, operation.key) and not is_paused and operation.key not in host.routed.migrating:
             super()._carry_out(host, life, operation, slow)
 
@@ -346,7 +344,7 @@ class LivingWorld(MigratingWorld):
         return sum(bool(self.values(host.name, key)) for key in self._keys_of(~view.strays))
 
     def _is_transferring(self, host):
-        return any(name == host.name for name, _ in self._in_transit)
+        return any(name == host.name for name, _ in self.in_transit)
 
     def _take(self, name, order):
         reply = super()._take(name, order)

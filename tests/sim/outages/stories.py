@@ -1,7 +1,5 @@
 """What a healthy cluster may be doing when a fault strikes. Each function starts a story."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 
@@ -62,8 +60,8 @@ def move_a_slot(world):
     """A slot moves from the first shard to the second, and straight back."""
 
     def there_and_back():
-        yield from world.move_atomically(MOVING, "n0", "n1")
-        yield from world.move_atomically(MOVING, "n1", "n0")
+        yield from world.export_slot(MOVING, "n0", "n1")
+        yield from world.export_slot(MOVING, "n1", "n0")
 
     world.keys.append(MOVING)
     world.meddled = True

@@ -3,8 +3,6 @@
 Each shard has a node on each host. A host has the name of its first node, which is a voter.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from heapq import heappop
 from itertools import count, pairwise
@@ -118,7 +116,7 @@ class OutageWorld(MigratingWorld):
             self.ask(name, key, value)
 
     def _carry_out(self, host, life, operation, slow):
-        is_paused = (host.name, operation.key) in self._in_transit and operation.value is not None
+        is_paused = (host.name, operation.key) in self.in_transit and operation.value is not None
         if self._serves(host, operation.key) and not is_paused:
             super()._carry_out(host, life, operation, slow)
 

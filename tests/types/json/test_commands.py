@@ -1,7 +1,5 @@
 """Commands beyond the recordings: where Redis errs, at the limits, and on large documents."""
 
-from __future__ import annotations
-
 import gc
 import json
 from typing import Any
@@ -92,7 +90,8 @@ def test_an_error_at_a_later_match_changes_nothing(kv: EngineClient, line: str, 
 def test_a_document_at_the_limit_of_nesting_stays_usable(kv: EngineClient, padding: str) -> None:
     for level in range(0, 512, 64):
         as_from_a_primary(kv)("JSON.SET", "k", "$" + "[0]" * level, "[" * 64 + f'"{padding}"' + "]" * 64)
-    assert as_from_a_primary(kv)("JSON.SET", "k", "$" + "[0]" * 512, "[]") is None
+    with refused("ERR recursion limit exceeded"):
+        as_from_a_primary(kv)("JSON.SET", "k", "$" + "[0]" * 512, "[]")
     with refused("ERR recursion limit exceeded"):
         as_from_a_primary(kv)("JSON.ARRAPPEND", "k", "$" + "[0]" * 511, "[]")
     with refused("ERR the reply would have more than 128 levels of nesting"):

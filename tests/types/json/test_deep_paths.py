@@ -1,7 +1,5 @@
 """``json-auto-create-deep-paths``, as the documentation of Redis 8.12 describes it."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.config import cmdline
@@ -59,10 +57,11 @@ def test_a_refused_write_creates_nothing():
         'NUMINCRBY k $.a "x"': "number",
         f"SET k {DEEP} 1": "recursion limit exceeded",
         f"MSET new {DEEP} 1": "recursion limit exceeded",
+        f"MSET k $.b 1 k {DEEP} 1": "recursion limit exceeded",
     }.items():
         with pytest.raises(ReplyError, match=text):
             ask(kv, f"JSON.{line}")
-    assert ask(kv, f"JSON.MSET k {DEEP} 1; JSON.GET k; DBSIZE") == [None, "{}", 1]
+    assert ask(kv, "JSON.GET k; DBSIZE") == ["{}", 1]
 
 
 def test_a_large_value_is_stored_at_a_deep_path():

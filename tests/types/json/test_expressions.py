@@ -142,7 +142,6 @@ def test_stored_commands_keep_their_earlier_meaning(kv):
         ("JSON.DEL", "shop", "$.lines[?@.count in [1]]"),
         ("JSON.DEL", "shop", "$.*"),
         ("JSON.NUMINCRBY", "shop", "$.lines[?!@.gift].count", 1),
-        ("JSON.MSET", "shop", "$.deep", "[" * 127 + "]" * 127, "shop", "$.new", 1),
     ],
 )
 def test_a_replica_of_any_version_gets_the_same_result(kv, words):
@@ -166,7 +165,10 @@ def test_a_client_cannot_overflow_an_integer_or_nest_too_deeply(client):
     for words in (("JSON.NUMINCRBY", "k", ".n", 1), ("JSON.NUMPOWBY", "k", ".two", 4000)):
         with refused("ERR numeric overflow"):
             kv(*words)
-    assert kv("JSON.SET", "k", "$.new", "[" * 127 + "]" * 127) is None
+    for words in (("JSON.SET",), ("JSON.MERGE",), ("JSON.MSET", "k", "$.two", 3)):
+        with refused("ERR recursion limit exceeded"):
+            kv(*words, "k", "$.new", "[" * 127 + "]" * 127)
+    assert kv("JSON.GET", "k", "$.two") == "[2]"
     with refused("ERR recursion limit exceeded"):
         kv("JSON.ARRAPPEND", "k", "$.list", "[" * 126 + "]" * 126)
     assert kv("JSON.ARRAPPEND", "k", "$.list", "[" * 125 + "]" * 125) == [1]

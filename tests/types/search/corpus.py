@@ -1,16 +1,14 @@
 """Random documents and queries over a small vocabulary, with a model that says which documents a query matches."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import pairwise
 from random import Random
-from typing import Any, TypeAlias
+from typing import Any
 
 from shardkv.values.geo import distance
 
-Fields: TypeAlias = dict[str, Any]
-Query: TypeAlias = tuple[str, Callable[[Fields], bool]]
+type Fields = dict[str, Any]
+type Query = tuple[str, Callable[[Fields], bool]]
 
 WORDS = ("run", "runs", "running", "fox", "foxes", "box", "école", "red", "reed", "green")
 TAGS = ("a", "b", "ab", "abc", "new york")

@@ -1,7 +1,5 @@
 """FT.AGGREGATE, cursors and FT.HYBRID on more rows than one batch holds, against the same computed in Python."""
 
-from __future__ import annotations
-
 import inspect
 import math
 import shlex
@@ -134,14 +132,14 @@ def test_a_timeout_cuts_groups_short_but_not_a_cursor(large: Any, monkeypatch: p
     ticks = count()
     monkeypatch.setattr(Keyspace, "stopwatch", lambda self: next(ticks) / 1000)  # a millisecond for each look
     slow = "* TIMEOUT 30" + " FILTER @id>=0" * 20
-    assert rows(large, f"{slow} GROUPBY 0 REDUCE COUNT 0 AS n") == [{"n": "1024"}]
-    assert len(list(paged(large, f"{slow} FILTER @id%2"))) == 1150
-    ask(large, "FT.CONFIG SET ON_TIMEOUT fail")
+    with pytest.raises(ResponseError, match="Timeout limit"):
+        rows(large, slow)
+    ask(large, "FT.CONFIG SET ON_TIMEOUT return")
     try:
-        with pytest.raises(ResponseError, match="Timeout limit"):
-            rows(large, slow)
+        assert rows(large, f"{slow} GROUPBY 0 REDUCE COUNT 0 AS n") == [{"n": "1024"}]
+        assert len(list(paged(large, f"{slow} FILTER @id%2"))) == 1150
     finally:
-        large.config_set("search-on-timeout", "return")
+        large.config_set("search-on-timeout", "fail")
 
 
 def test_a_cursor_skips_deleted_documents_and_keeps_rewritten_ones(small: Any) -> None:

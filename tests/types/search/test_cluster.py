@@ -1,7 +1,5 @@
 """Search on a cluster answers as one node does, also after failovers, slot moves and the addition of nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache
@@ -104,6 +102,18 @@ def test_the_rights_of_the_user_hold_on_all_shards(cluster: Cluster) -> None:
         with pytest.raises(ResponseError, match="permissions"):
             at(node, line, **login)
     assert at(node, "FT.AGGREGATE shop * LIMIT 0 0") == [SIZE]
+
+
+def test_a_query_waits_until_every_shard_has_indexed_its_existing_keys(cluster: Cluster) -> None:
+    with cluster.client() as client, client.pipeline() as pipeline:
+        for number in range(1500):
+            pipeline.hset(f"old:{number}", "n", number)
+        pipeline.execute()
+    with cluster.primary_of("a").client(protocol=2) as client, client.pipeline(transaction=False) as pipeline:
+        ask(pipeline, "FT.CREATE old PREFIX 1 old: SCHEMA n NUMERIC")
+        ask(pipeline, "FT.SEARCH old * LIMIT 0 0")
+        ask(pipeline, "FT.DROPINDEX old DD")
+        assert pipeline.execute()[1] == [1500]
 
 
 def test_a_temporary_index_lives_while_any_shard_uses_it(cluster: Cluster) -> None:

@@ -1,7 +1,5 @@
 """What the recordings cannot show: the behavior of Redis 8, limits, permissions, time, and bad input."""
 
-from __future__ import annotations
-
 from math import log, tanh
 from random import Random
 from typing import Any
@@ -115,9 +113,9 @@ def test_expansions_are_cut_with_a_warning_and_refused_in_bulk(client: EngineCli
 
 def test_a_timeout_warns_or_fails_as_configured(client: EngineClient) -> None:
     request = ("FT.SEARCH", "i", "red " * 1000, "TIMEOUT", "1")  # each look at this stopwatch takes a microsecond
-    assert b"+Timeout limit was reached" in client.other(resp3=True).raw(*request)
-    client("CONFIG", "SET", "search-on-timeout", "fail")
     assert client.raw(*request) == b"-Timeout limit was reached\r\n"
+    client("CONFIG", "SET", "search-on-timeout", "return")
+    assert b"+Timeout limit was reached" in client.other(resp3=True).raw(*request)
 
 
 @pytest.mark.parametrize(

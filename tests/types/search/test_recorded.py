@@ -1,7 +1,5 @@
 """The recorded replies of Redis Stack 7.4 to definitions and queries, with the reason for each difference."""
 
-from __future__ import annotations
-
 from pprint import pformat
 from typing import Any
 
@@ -72,6 +70,8 @@ KNOWN = (
     Difference("a missing value is an error in any row", "json: values", "FT.AGGREGATE.*APPLY"),
     Difference("groups of nested arrays stay apart", "json: values", "FT.AGGREGATE.*GROUPBY.*DIALECT [34]"),
     Difference("groups come in the order of their first row", "json", "FT.AGGREGATE.*GROUPBY", accept=_same_rows),
+    Difference("a prefix of one letter finds its terms", "query: (prefix|spaces)", r"FT.SEARCH \w+ (@g:{)?\w\*"),
+    Difference("an empty value keeps only its field out", "geo: forms", r"FT.SEARCH a \* "),
     # More is accepted
     Difference(
         "tag lists: accepted, or refused earlier", "query", r".*:{.*DIALECT 1|.*{'x-1'}", accept=_was_syntax_error

@@ -1,7 +1,5 @@
 """Aggregations, cursors, suggestions, spelling and FT.CONFIG against the recorded replies of Redis Stack 7.4."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.support.recordings import Difference, report
@@ -40,6 +38,7 @@ KNOWN = [
     answers("counts are exact in dialect 4", "DIALECT 4", "6"),
     answers("only aggregations have cursors", r"SEARCH sales \* WITHCURSOR", "Unknown argument"),
     answers("the number of deleted cursors, never -1", "CURSOR GC", "0"),
+    answers("a query has no timeout by default", "GET TIMEOUT", "'0'"),
     answers("the option's own description", "HELP TIMEOUT", "Milliseconds"),
     answers("suggestions can be copied", "COPY s t", "1"),
 ]

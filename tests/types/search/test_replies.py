@@ -1,7 +1,5 @@
 """The short ways to a reply (compiled loops, pages of plain hashes, prepared requests) give that of the long way."""
 
-from __future__ import annotations
-
 from array import array
 from math import inf
 from random import Random
@@ -57,6 +55,22 @@ def test_the_chosen_loops_of_replies_equal_the_plain_ones() -> None:
             replies.append(kernels.encode_rows([b"", b"+x"], [[{b"a": None}, {}, *fields[2:]], numbers], b"|", flag))
             assert kernels.encode_rows([b""], [[]], b"|", flag) == b""
         assert replies[0].split(b"|") == replies[1].split(b"|")
+
+
+def test_the_chosen_loop_finds_the_words_that_the_plain_one_finds(client: EngineClient) -> None:
+    rng, index = Random(1), client.engine.keys.services.get(Indexes).indexes[b"i"]
+    variants = index.text.analyzer.variants(index.schema.fields[b"t"], "english", SearchOptions())
+    words = [b"", b"a", b"the", b"tie", b"run", b"runs", b"ran", "école".encode(), b"x" * 128, b"x" * 129 + b"y"]
+    for _ in range(300):
+        layout = b"\0".join(rng.choices(words, k=rng.choice([0, 1, 60])))
+        wanted = dict.fromkeys(rng.sample([*words, b"\x01run"], 2), 1)
+        start, end = sorted(rng.choices(range(len(layout) + 1), k=2))
+        found: list[Any] = [[], []]
+        positions = {
+            kernels.find_words(layout, start, end, 7, variants, wanted, its)
+            for kernels, its in zip((loops, kernels_pure), found, strict=True)
+        }
+        assert (len(positions), found[0]) == (1, found[1]), (layout, wanted)
 
 
 def test_a_repeated_request_is_answered_like_a_new_one(client: EngineClient, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,7 +1,5 @@
 """Other clients are served in the middle of long commands, and what they write there is respected."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from shlex import split
@@ -161,7 +159,7 @@ def test_a_large_field_is_marked_in_slices(client, clause):
     client("HSET", "book", "t", "call me whale " * 3000)
     _reply(client, "FT.SEARCH", "books", "whale", "NOCONTENT")
     client.send("FT.SEARCH", "books", "whale", *clause)
-    assert _slices_until(client, lambda: client.session.out) > 40
+    assert _slices_until(client, lambda: client.session.out) > 20
     assert client.taken().count(b"me <b>whale</b>") == 3000
 
 

@@ -1,7 +1,6 @@
 """The compiled loops of the text index give the results of the plain ones, and the two tokenizers agree."""
 
-from __future__ import annotations
-
+import re
 from array import array
 from collections.abc import Iterator
 from random import Random
@@ -11,7 +10,7 @@ import pytest
 
 from shardkv.types.search.text import kernels_pure, loops
 from shardkv.types.search.text.phonetics import metaphone
-from shardkv.types.search.text.words import spans, split
+from shardkv.types.search.text.words import laid_out, spans, split
 
 _VARIANTS = {b"a": (b"a",), b"bs": (b"bs", b"\x01b"), b"c": (b"c", b"\x02g"), b"the": (), b"": (b"",)}
 
@@ -69,6 +68,18 @@ def test_splitting_gives_the_words_of_the_spans() -> None:
     for _ in range(3000):
         text = b"".join(rng.choices(pieces, k=8))
         assert split(text) == [word for _, _, word in spans(text, "english")], text
+
+
+def test_a_layout_has_the_words_of_the_spans_in_their_places() -> None:
+    rng, plain = Random(1), 0
+    pieces = [*(letter.encode() for letter in "aaBÉΣ日İ\u212aȺẞ_  ,-\\\n\0\x7f"), b"\xff"]
+    for _ in range(3000):
+        text = b"".join(rng.choices(pieces, k=6))
+        if (layout := laid_out(text, "english")) is not None:
+            plain += 1
+            words = [(*word.span(), word[0]) for word in re.finditer(rb"[^\0]+", layout)]
+            assert words == list(spans(text, "english")), text
+    assert plain > 200
 
 
 @pytest.mark.parametrize(

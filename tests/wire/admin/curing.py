@@ -1,7 +1,5 @@
 """Runs the commands that ``check`` prints, and verifies their effect."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex
@@ -24,7 +22,9 @@ def refusal(*words):
 
 
 def problems(node, *words):
-    return json.loads(run_admin("check", place(node), "--json", *words).stdout)["problems"]
+    document = json.loads(run_admin("check", place(node), "--json", *words).stdout)
+    assert "problems" in document, document
+    return document["problems"]
 
 
 def printed(node, kinds, *words):

@@ -1,7 +1,5 @@
 """A backup is atomic, and an impossible restore writes nothing."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import json
@@ -14,7 +12,7 @@ import pytest
 from shardkv_cli.commands import backup
 from shardkv_cli.files import backup_folder
 
-from tests.support.any_cluster import ask
+from tests.support.any_cluster import any_cluster, ask
 from tests.support.backup_clusters import DATABASES, admin, cluster, everything, lone_cluster
 from tests.support.processes import Node, wait_for
 
@@ -114,24 +112,57 @@ def test_a_backup_with_slots_that_have_no_owner_now_is_kept_aside(tmp_path: Path
                 patch.setattr(backup, "confirmed", lambda *_, yes: ask(node, "CLUSTER", "DELSLOTSRANGE", 0, 99))
             else:
                 ask(node, "CLUSTER", "DELSLOTSRANGE", 0, 99)
-            assert "the slots 0-99, which have no owner now" in admin("backup", place(node), tmp_path, "--yes").output
+            assert "the slots 0-99 lost their owner" in admin("backup", place(node), tmp_path, "--yes").output
         for words in (["backup", place(node), tmp_path, "--yes"], ["check-backup", tmp_path]):
             done = admin(*words)
             assert (done.exit_code, "Warning: the backup has no keys of 100 slots" in done.output) == (0, True)
         assert kept_backups(tmp_path) == [before]
 
 
-def test_a_backup_warns_when_it_replaces_one_with_far_more_keys(tmp_path: Path) -> None:
-    def warnings():
-        return json.loads(admin("backup", place(node), tmp_path, "--yes", "--json").stdout)["warnings"]
+def kept_keys(folder: Path) -> list[int]:
+    kept = [path for path in folder.iterdir() if "kept" in path.name]
+    return sorted(json.loads(admin("check-backup", path, "--json").stdout)["keys"] for path in kept)
 
+
+def test_the_backup_before_a_flush_is_kept_aside_and_a_queue_fills_no_disk(tmp_path: Path) -> None:
     with lone_cluster() as node:
-        ask(node, "MSET", *(word for number in range(10) for word in (f"{{a}}{number}", number)))
-        assert warnings() == []
-        ask(node, "DEL", "{a}1", "{a}2")
-        assert warnings() == []
-        ask(node, "FLUSHALL")
-        assert warnings() == ["this backup has 0 key(s), and has replaced one with 8"]
+        ask(node, "CONFIG", "SET", "repl-diskless-sync-delay", 0)
+        for keys, kept in ((30, []), (20, []), (0, [20]), (0, [20]), (3, [20]), (0, [3, 20]), (4, [3, 20])):
+            ask(node, "FLUSHALL")
+            for number in range(keys):
+                ask(node, "SET", number, 1)
+            assert admin("backup", place(node), tmp_path, "--yes").exit_code == 0
+            assert kept_keys(tmp_path) == kept
+        for _ in range(2):
+            for words in (["FLUSHALL"], ["MSET", *(word for number in range(5) for word in (f"{{a}}{number}", 1))]):
+                ask(node, *words)
+                assert admin("backup", place(node), tmp_path, "--yes").exit_code == 0
+        assert kept_keys(tmp_path) == [4, 5, 20]
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("options", [("--yes",), ("--keep", "1")])
+def test_the_backup_before_the_loss_of_one_shard_is_kept(options: tuple[str, ...], tmp_path: Path) -> None:
+    """The cluster keeps two thirds of its keys, and all slots have an owner again. Moving slots loses nothing."""
+    with any_cluster(Node, 3, repl_diskless_sync_delay=0) as nodes:
+        first, _, lost = nodes.nodes
+        nodes.write([("SET", number, 1) for number in range(90)])
+        for _ in range(2):
+            assert admin("backup", place(first), tmp_path, *options).exit_code == 0
+            nodes.move(0, atomic=True)
+        assert kept_keys(tmp_path) == []
+        lost.kill()
+        wait_for(lambda: admin("fix", place(first), "--give-up-lost-slots", "--yes").exit_code == 0, 60)
+        assert "the keys fell from" in admin("backup", place(first), tmp_path, *options).output
+        assert kept_keys(tmp_path) == [90]
+
+
+def test_a_snapshot_without_its_manifest_is_not_overwritten(cluster: Node, tmp_path: Path) -> None:
+    assert admin("backup", place(cluster), tmp_path).exit_code == 0
+    (tmp_path / "nodes.json").unlink()
+    before = files(tmp_path)
+    assert admin("backup", place(cluster), tmp_path, "--yes").exit_code == 0
+    assert kept_backups(tmp_path) == [before]
 
 
 def with_other_node(folder: Path) -> None:

@@ -1,7 +1,5 @@
 """``backup --keep`` counts only whole backups, and never deletes the last one from before a loss."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess
@@ -50,6 +48,7 @@ def keys_in(home: Path) -> list[str]:
         ((7, 8, 0, 0, 0, 8, 9), "8-kept 8 9"),
         ((10, 7, 5, 4, 4), "10-kept 4 4"),
         ((8, 4, 2, 2, 2), "8-kept 4-kept 2 2"),
+        ((20, 0, 8, 0, 9, 0), "20-kept 8-kept 0 9-kept 0"),
     ],
 )
 def test_the_last_backup_before_the_keys_fell_by_half_stays(
@@ -62,11 +61,30 @@ def test_the_last_backup_before_the_keys_fell_by_half_stays(
     assert all("the last backup from before the keys fell from" in warning for warning in warnings)
 
 
+def test_a_queue_that_keeps_draining_fills_no_disk(node: Node, tmp_path: Path) -> None:
+    for keys in (6, 0):
+        night(node, tmp_path, keys, keep=1)
+    next(tmp_path.glob("*-kept/why-kept.txt")).unlink()  # That keeps it for good.
+    for keys in (7, 0, 8, 0, 9, 0):
+        night(node, tmp_path, keys, keep=1)
+    assert keys_in(tmp_path) == ["6-kept", "8-kept", "9-kept", "0"]
+
+
+def test_the_backups_of_another_cluster_are_neither_counted_nor_deleted(node: Node, tmp_path: Path) -> None:
+    """That cluster may also be the one from which this one was rebuilt."""
+    with lone_cluster() as other:
+        night(other, tmp_path, 9, keep=1)
+    for keys in (2, 3):
+        (warning,) = night(node, tmp_path, keys, keep=1)["warnings"]
+        assert "1 backup(s) are of another cluster" in warning
+    assert keys_in(tmp_path) == ["9", "3"]
+
+
 def test_the_last_backup_with_all_slots_stays(node: Node, tmp_path: Path) -> None:
     night(node, tmp_path, 1, keep=1)
     ask(node, "CONFIG", "SET", "cluster-require-full-coverage", "no")
     ask(node, "CLUSTER", "DELSLOTS", 0)
-    assert "slots lost their owner" in night(node, tmp_path, 1, keep=1)["warnings"][-1]
+    assert "the slots 0 lost their owner" in night(node, tmp_path, 1, keep=1)["warnings"][-1]
     assert keys_in(tmp_path) == ["1-kept", "1"]
 
 

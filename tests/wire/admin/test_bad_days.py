@@ -3,8 +3,6 @@ prints. Each diagnosis has one cause in at most ten lines, three commands are en
 
 These stories run without TLS. Those of ``tests/wire/manual/test_bad_days.py`` have it."""
 
-from __future__ import annotations
-
 import os
 import re
 import resource
@@ -21,6 +19,7 @@ from shardkv_cli.survey.view import parse_nodes
 
 from tests.support.processes import wait_for
 from tests.support.production import Production
+from tests.support.reboots import reboot
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
@@ -225,6 +224,8 @@ def cut_power(cluster):
     kill(cluster.hosts)
     for file, size in files.items():
         os.truncate(file, size)
+    for node in cluster.hosts:
+        reboot(node.folder)
     start(cluster.on(1, 2))
     return cluster.diagnosis("3 of 3 shards refuse requests", "127.0.0.3 (3 nodes) is unreachable, and may have writes")
 

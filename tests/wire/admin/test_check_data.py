@@ -1,7 +1,5 @@
 """``shardkv-admin check`` compares every replica with its primary, and ``resync`` repairs one that differs."""
 
-from __future__ import annotations
-
 import json
 import re
 from contextlib import contextmanager
@@ -10,7 +8,6 @@ import pytest
 
 import shardkv
 from shardkv.keyspace.slots import key_slot
-from tests.released.released import V0_5
 from tests.support import copies
 from tests.support.forks import run_admin
 from tests.support.lines import requests_in
@@ -202,19 +199,3 @@ def test_the_tests_compare_their_servers_by_themselves():
     (found,) = copies.differences
     copies.differences.clear()
     assert "'only here'" in found
-
-
-@pytest.mark.extended
-def test_check_says_that_a_node_of_an_earlier_release_is_not_compared():
-    options = {"cluster_enabled": "yes", "save": "", "repl_diskless_sync_delay": 0}
-    with Node(**options) as primary, V0_5(**options) as old, Node(**options) as new:
-        made = run_admin("create-cluster", *map(address, (primary, old, new)), "--replicas", 2, "--yes")
-        assert made.returncode == 0, made.stderr
-        plain, whole = check(primary), check(primary, "--data")
-        assert plain["ok"]
-        (warning,) = (each for each in plain["warnings"] if each["kind"] == "not-compared")
-        assert f"{address(old)} is too old to be compared" in warning["text"]
-        (problem,) = whole["problems"]
-        assert problem.pop("remedy").startswith("Upgrade nodes before 0.6.0")
-        assert problem == warning
-        assert "CRITICAL" not in old.log

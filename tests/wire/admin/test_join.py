@@ -1,7 +1,5 @@
 """``shardkv-admin join``. ``make containers`` tests it in the pods of the manifest."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys
@@ -39,7 +37,7 @@ def test_peers_form_a_cluster_once_and_only_when_all_answer(cluster_nodes):
 
 
 @pytest.mark.extended
-def test_nodes_that_need_a_replica_for_writes_get_the_clusters_functions(cluster_nodes):
+def test_nodes_that_need_a_replica_for_writes_get_the_clusters_functions(cluster_nodes, tmp_path):
     first, replica, primary = cluster_nodes(3, **OPTIONS)
     with first.client() as client:
         client.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
@@ -48,9 +46,15 @@ def test_nodes_that_need_a_replica_for_writes_get_the_clusters_functions(cluster
         wait_for(lambda: client("FUNCTION", "LOAD", library) == b"library", 30)
         client.must("CONFIG", "SET", "min-replicas-to-write", 1)
     member = f"127.0.0.1:{first.port}"
+    own = library.replace("one", "own")
+    with primary.client() as client:
+        client.must("CONFIG", "SET", "min-replicas-to-write", 0)
+        client.must("FUNCTION", "LOAD", own)
+        client.must("CONFIG", "SET", "min-replicas-to-write", 1)
     for node, role in ((replica, ("--replica-of", member)), (primary, ())):
-        added = run_admin("add-node", f"127.0.0.1:{node.port}", member, *role, "--yes")
+        added = run_admin("add-node", f"127.0.0.1:{node.port}", member, *role, "--yes", XDG_STATE_HOME=str(tmp_path))
         assert added.returncode == 0, added.stderr
         with node.client() as client:
             wait_for(lambda client=client: b"library" in client.raw("FUNCTION", "LIST"), 30)
             assert client("CONFIG", "GET", "min-replicas-to-write")[1] == b"1"
+    assert [path.read_text() for path in tmp_path.rglob("*.lua")] == [own]

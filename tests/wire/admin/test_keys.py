@@ -1,10 +1,11 @@
 """bigkeys and hotkeys, on a cluster and on each kind of server."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from shardkv_cli.address import Address
+from shardkv_cli.watch.keys import Found, Highest
 
 from tests.support.oracle import Redis, Valkey
 from tests.support.processes import Node, Server, wait_for
@@ -67,11 +68,15 @@ def test_the_most_used_keys_of_other_servers_are_reported(valkey: Valkey, node: 
 
 
 def most_used_are_told(server: Server) -> None:
-    """Check hotkeys, which needs an LFU policy."""
+    """Check hotkeys under an LFU policy. A server without HOTKEYS needs one."""
     address = f"127.0.0.1:{server.port}"
-    refused = admin("hotkeys", address, code=1)
-    assert "its maxmemory-policy is noeviction." in refused.stderr
-    assert "CONFIG SET maxmemory-policy allkeys-lfu" in refused.stderr
+    with server.client() as client:
+        lacks_hotkeys = client.raw("HOTKEYS", "GET").startswith(b"-")
+    if lacks_hotkeys:
+        refused = admin("hotkeys", address, code=1)
+        assert "its maxmemory-policy is noeviction." in refused.stderr
+        assert "CONFIG SET maxmemory-policy allkeys-lfu" in refused.stderr
+        assert f"HOTKEYS needs no such policy, but {address} answered" in refused.stderr
     with server.client() as client:
         client.must("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
         try:
@@ -85,6 +90,30 @@ def most_used_are_told(server: Server) -> None:
     hottest, next_one = found["keys"]
     assert hottest["key"] == "cold:7"
     assert hottest["frequency"] > next_one["frequency"] > 0
+
+
+def test_hot_keys_are_measured_under_a_policy_that_evicts_nothing() -> None:
+    with Node(save="", maxmemory="100mb") as node, node.client() as client, ThreadPoolExecutor() as pool:
+        address = f"127.0.0.1:{node.port}"
+        client.must("MSET", "product:1", "x", "product:2", "x", "session", "x")
+        running = pool.submit(told, "hotkeys", address, "--duration", 1, "--match", "product:*")
+        wait_for(lambda: client.must("MGET", "product:1", "session") and running.done())
+        (hottest,) = running.result()["keys"]
+        assert (hottest["key"], hottest["db"], hottest["cpu_us"] > 0) == ("product:1", None, True)
+        assert client("CONFIG", "GET", "maxmemory-policy")[1] == b"noeviction"
+
+        client.must("HOTKEYS", "START", "METRICS", 1, "NET")  # The tool has stopped its own measurement.
+        assert "already in progress" in admin("hotkeys", address, code=1).stderr
+        assert client("HOTKEYS", "STOP") == "OK"
+
+
+def test_a_hot_key_is_shown_with_its_owner_and_not_with_a_node_that_forwards() -> None:
+    owner, front = (Found(time, 0, b"a", Address("127.0.0.1", port)) for time, port in ((900, 7000), (0, 7001)))
+    for reports in ((owner, front), (front, owner)):
+        hottest = Highest(3)
+        for found in reports:
+            hottest.add(found)
+        assert hottest.ranked() == [owner]
 
 
 def test_all_nodes_of_a_cluster_are_walked_and_one_that_is_gone_is_named(cluster_nodes: Cluster) -> None:

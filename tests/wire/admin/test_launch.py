@@ -1,7 +1,5 @@
 """launch and the local cluster with redis-server in the role of the node: real processes, signals and files."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex
@@ -182,8 +180,10 @@ def test_a_second_signal_kills_nodes_that_will_not_end(launch: Launch) -> None:
 
 
 def local(verb: str, folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
+    """``shardkv-admin up --detach`` or ``down --force`` for a folder."""
+    flag = "--detach" if verb == "up" else "--force"
     return subprocess.run(
-        [sys.executable, "-m", "shardkv_cli.local", verb, "--dir", str(folder), *words],
+        [sys.executable, "-m", "shardkv_cli.admin", verb, flag, "--dir", str(folder), *words],
         capture_output=True,
         text=True,
         stdin=subprocess.DEVNULL,
@@ -198,37 +198,35 @@ def test_the_local_cluster_starts_is_found_running_stops_and_comes_back(tmp_path
     words = ("--port", base, "--node-command", NODE_COMMAND)
     folder = tmp_path / "cluster"
     try:
-        first = local("start", folder, *words)
+        first = local("up", folder, *words)
         assert first.returncode == 0, first.stdout + first.stderr
         assert f"redis-cli -c -h 127.0.0.1 -p {base}" in first.stdout
         assert first.stdout.count("primary") == first.stdout.count("replica") == 3
-        again = local("start", folder, *words)
+        again = local("up", folder, *words)
         assert again.returncode == 0
         assert "already running" in again.stdout
-        assert local("status", folder).returncode == 0
-        assert "has stopped" in local("stop", folder).stdout
-        assert "No local cluster is running" in local("stop", folder).stdout
-        assert local("status", folder).returncode == 1
-        back = local("start", folder, *words)
+        assert local("down", folder).returncode == 0
+        assert read_record(folder) is None
+        back = local("up", folder, *words)
         assert back.returncode == 0, back.stdout + back.stderr
         assert "Slots and epochs" not in back.stderr
     finally:
-        local("stop", folder)
+        local("down", folder)
 
 
 @pytest.mark.extended
 def test_a_local_cluster_whose_launcher_was_killed_is_still_stopped(tmp_path: Path) -> None:
     base = str(free_run_of_ports(6))
     try:
-        assert local("start", tmp_path, "--port", base, "--node-command", NODE_COMMAND).returncode == 0
+        assert local("up", tmp_path, "--port", base, "--node-command", NODE_COMMAND).returncode == 0
         record = read_record(tmp_path)
         assert record is not None
         record.launcher.send(signal.SIGKILL)
         wait_for(lambda: not record.launcher.alive)
         assert len(record.living) == 6
-        refused = local("start", tmp_path, "--port", base, "--node-command", NODE_COMMAND)
+        refused = local("up", tmp_path, "--port", base, "--node-command", NODE_COMMAND)
         assert refused.returncode == 1
         assert refused.stderr.startswith("Error: processes of an earlier launch still run")
     finally:
-        local("stop", tmp_path)
+        local("down", tmp_path)
     assert not record.living

@@ -1,7 +1,5 @@
 """``shardkv-admin import redis://...`` loses nothing under concurrent writes and failures."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import signal
@@ -157,7 +155,7 @@ def test_a_running_import_cuts_over_on_a_signal_and_outlives_a_refusal(tmp_path:
             wait_for(lambda: not client.must("PUBSUB", "CHANNELS"), 60)
             with mixed_writes([old], seed):
                 running.send_signal(signal.SIGUSR1)
-                assert "paused writes for 60 s" in running.communicate(timeout=120)[0]
+                assert "Nothing is missing" in running.communicate(timeout=120)[0]
                 assert (running.returncode, position.exists()) == (0, False)
                 assert_same([old], [new])
                 client.must("CLIENT", "UNPAUSE")

@@ -1,7 +1,5 @@
 """A live import from each kind of cluster: permissions, moving slots, dead nodes and the pause."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 
@@ -63,7 +61,7 @@ def test_the_manuals_user_pauses_a_server_and_its_replica(kind: type[Server], tm
     with lone(kind) as old, lone(kind) as replica, lone(Node) as new:
         ask(old, "SET", "a", 1)
         ask(replica, "REPLICAOF", old.host, old.port)
-        wait_for(lambda: ask(replica, "GET", "a"), 60)
+        wait_for(lambda: ask(replica, "GET", "a") == b"1", 60)
         for node in (old, replica):
             ask(node, *ACL_LINE.split())
         done = bring(old, new, tmp_path / "position", "--hold", "600", *LOGIN)

@@ -1,7 +1,5 @@
 """A live import stops before it undoes what somebody else has written on its target, and goes on otherwise."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from functools import partial
@@ -47,13 +45,12 @@ async def forwarded(following: Following, source: Server, script: str) -> None:
     """Write to the source, and wait until the target has the change."""
     send(source, script)
     offset = int(parse_info(ask(source, "INFO").decode())["master_repl_offset"])
-    await until("the target has the change", partial(following._gauges[0].carrier.has, offset))
+    await until("the target has the change", partial(following._meters[0].importer.has, offset))
 
 
 def edit_position(folder: Path, **changes: object) -> None:
     path = folder / "position"
-    document = json.loads(path.read_text()) | changes
-    path.write_text(json.dumps({name: value for name, value in document.items() if value is not None}))
+    path.write_text(json.dumps(json.loads(path.read_text()) | changes))
 
 
 @pytest.mark.parametrize("work", ["DECRBY balance 30", "LPOP jobs", "EXPIRE jobs 999"])
@@ -135,13 +132,12 @@ def test_a_restore_of_functions_spares_the_targets_own(old: Server, new: Server,
 
 
 @pytest.mark.parametrize("edits", [{"followed": False, "parts": []}, {"followed": False}, {}])
-@pytest.mark.parametrize("has_ids", [True, False])
 def test_a_position_file_does_not_apply_to_another_server(
-    old: Server, new: Server, run: Import, tmp_path: Path, edits: dict[str, object], has_ids: bool
+    old: Server, new: Server, run: Import, tmp_path: Path, edits: dict[str, object]
 ) -> None:
     send(old, "SET page 1")
     succeeds(run("--wait"))
-    edit_position(tmp_path, **edits, **({} if has_ids else {"servers": None}))
+    edit_position(tmp_path, **edits)
     send(old, "SET page 2")
     new.restart()
     send(new, "MSET own 1 page own")
@@ -194,6 +190,17 @@ def test_a_record_may_end_with_zeros_but_not_be_damaged(old: Server, run: Import
     assert "already has" not in succeeds(run("--wait"))
 
 
+def test_a_position_without_its_record_brings_no_deleted_key_back(
+    old: Server, new: Server, run: Import, tmp_path: Path
+) -> None:
+    send(old, "MSET a 1 b 1")
+    succeeds(run("--wait"))
+    send(new, "DEL a")
+    (tmp_path / "position.keys").unlink()
+    assert "position.keys is missing" in fails(run("--wait"))
+    assert ask(new, "KEYS", "*") == [b"b"]
+
+
 def test_a_record_that_does_not_fit_in_memory_applies_the_same_rule(
     old: Server, new: Server, run: Import, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -207,6 +214,17 @@ def test_a_record_that_does_not_fit_in_memory_applies_the_same_rule(
     send(new, "SET 4 own")
     assert "keeps 1 key(s)" in succeeds(run("--wait"))
     assert ask(new, "MGET", 0, 2, 6, 8) == [b"2", None, b"7", b"9"]
+
+
+def test_the_files_of_another_import_are_kept(old: Server, new: Server, run: Import, tmp_path: Path) -> None:
+    send(old, "MSET a 1 b 1")
+    succeeds(run("--wait"))
+    with Node(save="") as other:
+        assert "belonged to another import" in succeeds(bring(old, other, tmp_path, "--yes", "--wait"))
+    send(old, "DEL a")
+    (record,) = tmp_path.glob("*.kept-*.keys")
+    assert "another import" not in succeeds(run("--wait", "--position", str(record.with_suffix(""))))
+    assert ask(new, "KEYS", "*") == [b"b"]
 
 
 def test_two_imports_do_not_share_a_position_file(run: Import, tmp_path: Path) -> None:

@@ -1,7 +1,5 @@
 """What one run of a live import leaves for the next, and what the next makes of a source that has changed."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 
@@ -241,7 +239,7 @@ def test_a_run_that_ends_waits_a_while_for_the_changes_in_flight(
 
     async def end_during_a_write(following: Following) -> None:
         async def is_ending() -> bool:
-            return is_answered and following._gauges[0].carrier._is_ending
+            return is_answered and following._meters[0].importer._is_ending
 
         async def slowly(gate: Gate, parcels: list) -> list:
             answers = await gate_send(gate, parcels)

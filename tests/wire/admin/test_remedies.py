@@ -1,7 +1,5 @@
 """Each problem that ``check`` can report goes away with the command that it prints."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
@@ -44,9 +42,9 @@ def wait_until_suspected(nodes, count):
 
 
 def test_every_kind_of_problem_has_a_remedy():
-    """The findings of stale_nodes.py come with theirs."""
+    """The findings of stale_nodes.py and outdated_nodes.py come with theirs."""
     paths = (ROOT / "cli/shardkv_cli/advice").glob("*.py")
-    source = "".join(path.read_text() for path in paths if path.name != "stale_nodes.py")
+    source = "".join(path.read_text() for path in paths if path.stem not in ("stale_nodes", "outdated_nodes"))
     kinds = set(re.findall(r'Finding\(\s*"([a-z-]+)"(?!.*serious=False)', source))
     assert kinds | {"durability", "not-ready"} == set(REMEDIES)
 

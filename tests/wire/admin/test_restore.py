@@ -1,7 +1,5 @@
 """What ``restore`` and ``import --from`` need of a cluster and a folder, and what they check afterwards."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path
@@ -71,6 +69,22 @@ def test_a_move_stops_when_a_moved_key_is_missing_and_a_copy_goes_on(
         assert (done.exit_code, "1 key(s) are missing" in done.output) == (3, True), done.output
         assert ask(old, "DBSIZE") > 1000
         assert ask(node, "DBSIZE") == (1999 if options else 1999 - ask(old, "DBSIZE"))
+
+
+def test_no_key_leaves_its_source_for_a_cluster_that_may_evict_it() -> None:
+    with Node(save="") as old, lone_cluster() as node:
+        words = "import", place(node), "--from", place(old), "--yes"
+        ask(old, "MSET", *(word for number in range(100) for word in (number, "x" * 100_000)))
+        for limit, code in (("6mb", 1), ("1gb", 0)):
+            ask(node, "CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", "allkeys-random")
+            done = admin(*words)
+            assert (done.exit_code, "keeps its keys" in done.output, ask(old, "DBSIZE")) == (code, True, 100)
+        ask(node, "CONFIG", "SET", "maxmemory-policy", "noeviction")
+        ask(node, "SET", 7, "own")
+        assert "BUSYKEY" in admin(*words).output
+        assert ask(node, "GETDEL", 7) == b"own"
+        assert admin(*words).exit_code == 0
+        assert (ask(old, "DBSIZE"), ask(node, "DBSIZE")) == (0, 100)
 
 
 def test_evicted_keys_are_missed_and_expired_ones_are_not(tmp_path: Path) -> None:

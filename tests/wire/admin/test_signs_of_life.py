@@ -1,7 +1,5 @@
 """A survey keeps why a node did not answer, and what a node says of its own trouble."""
 
-from __future__ import annotations
-
 import resource
 import socket
 from datetime import UTC, datetime
@@ -48,6 +46,8 @@ def test_check_says_that_a_meet_may_wait_for_a_ban(cluster_nodes) -> None:
     for node in (member, forgotten):
         ask(first, "CLUSTER", "MEET", node.host, node.port)
     wait_for(lambda: b"handshake" not in ask(first, "CLUSTER", "NODES"), 60)
+    # Until the nodes agree, check gives other advice first.
+    wait_for(lambda: admin("check", place(first)).exit_code == 0, 60)
     ask(first, "CLUSTER", "FORGET", ask(forgotten, "CLUSTER", "MYID"))
     ask(first, "CLUSTER", "MEET", forgotten.host, forgotten.port)
     for asked in (first, forgotten):

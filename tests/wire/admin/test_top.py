@@ -1,7 +1,6 @@
 """``shardkv-admin top`` on a terminal: it shows the cluster, outlives its nodes, and leaves no trace."""
 
-from __future__ import annotations
-
+import re
 import signal
 from collections.abc import Callable
 from contextlib import ExitStack
@@ -103,22 +102,19 @@ def test_the_terminal_is_given_back_whatever_ends_it(node: Node) -> None:
         assert left_as_it_was(terminal)
 
 
-def test_hot_keys_are_scanned_on_request(node: Node) -> None:
-    with node.client() as client, top(node) as terminal:
-        client.pipeline([("SET", "much\x1b", "x"), *[("GET", "much\x1b")] * 100])
+def test_hot_keys_are_measured_on_request() -> None:
+    with Node(save="") as node, node.client() as client, top(node) as terminal:
+        client.must("SET", "much\x1b", "x")
+        client.must("HOTKEYS", "START", "METRICS", 1, "CPU")
         terminal.shows("ops/s")
         terminal.press("h")
-        terminal.shows("does not count how often keys are used")
-        assert "CONFIG SET maxmemory-policy" in terminal.screen.replace("\n", " ")
-        client.must("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
-        try:
-            terminal.press("h")
-            terminal.shows("much\\x1b\n")
-            assert "does not count" not in terminal.screen
-            terminal.press("h")
-            wait_for(lambda: "hot keys\n" not in terminal.screen)
-        finally:
-            client.must("CONFIG", "SET", "maxmemory-policy", "noeviction")
+        terminal.shows("HOTKEYS")
+        client.must("HOTKEYS", "STOP")
+        terminal.press("h")
+        wait_for(lambda: client.must("GET", "much\x1b") and re.search(r" ms  \S+  much\\x1b\n", terminal.screen))
+        assert "HOTKEYS" not in terminal.screen
+        terminal.press("h")
+        wait_for(lambda: "hot keys\n" not in terminal.screen)
         terminal.press("q")
         assert terminal.ended() == 0
 

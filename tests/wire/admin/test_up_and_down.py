@@ -1,7 +1,5 @@
 """``shardkv-admin up --detach`` and ``down``, with real processes."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess
@@ -9,12 +7,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from shardkv_cli.launcher.kept_options import begin_aofs
 from shardkv_cli.launcher.processes import read_record
 
 from tests.support.forks import run_admin, run_node
 from tests.support.ports import free_run_of_ports
-from tests.support.processes import Node, wait_for
+from tests.support.processes import wait_for
 from tests.support.wire import Client, request
 
 pytestmark = pytest.mark.wire
@@ -48,7 +45,7 @@ def test_up_returns_with_a_cluster_that_down_stops(folder: Path) -> None:
 
     again = run_admin(*up, "--json", folder=folder, REDISCLI_AUTH="secret")
     assert json.loads(again.stdout)["result"] == "unchanged"
-    other = run_admin(*up, "--maxmemory", "60mb", folder=folder)
+    other = run_admin(*up, "--maxmemory", "60mb", folder=folder, REDISCLI_AUTH="secret")
     assert other.returncode == 1
     assert other.stderr.endswith(f"shardkv-admin down --dir {folder / 'cluster'} stops them\n")
     assert "50mb" in (folder / "cluster/launch.conf").read_text()
@@ -96,13 +93,6 @@ def test_up_reports_a_node_that_cannot_start_and_leaves_nothing_running(folder: 
     assert "cannot be started" in done.stderr
     assert "memory value" in done.stderr
     assert read_record(folder / "cluster") is None
-
-
-def test_switching_the_aof_on_keeps_the_data_of_the_snapshot(tmp_path: Path) -> None:
-    for appendonly, count in (("no", 1), ("yes", 2), ("yes", 3)):
-        begin_aofs([tmp_path], ["--appendonly", appendonly])
-        with Node(dir=str(tmp_path), appendonly=appendonly) as node, node.client() as client:
-            assert client.must("INCR", "starts") == count
 
 
 def test_down_without_a_folder_fails_while_the_nodes_of_another_folder_run(tmp_path: Path) -> None:

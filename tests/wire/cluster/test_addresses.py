@@ -1,7 +1,5 @@
 """All nodes of a running cluster get new addresses at once, as with a restart of Kubernetes or Docker."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path
@@ -60,9 +58,11 @@ def state_at(host: str, port: int) -> str:
 @pytest.mark.extended
 def test_a_launcher_whose_host_has_another_address_brings_its_nodes_together(tmp_path: Path) -> None:
     first = free_run_of_ports(6)
-    words = [sys.executable, "-m", "shardkv_cli.local"]
-    subprocess.run([*words, "start", "--port", str(first), "--dir", str(tmp_path)], check=True, stdout=subprocess.PIPE)
-    subprocess.run([*words, "stop", "--dir", str(tmp_path)], check=True, stdout=subprocess.PIPE)
+    words = [sys.executable, "-m", "shardkv_cli.admin"]
+    subprocess.run(
+        [*words, "up", "--detach", "--port", str(first), "--dir", str(tmp_path)], check=True, stdout=subprocess.PIPE
+    )
+    subprocess.run([*words, "down", "--dir", str(tmp_path)], check=True, stdout=subprocess.PIPE)
     there = "127.0.0.2"
     launch = [sys.executable, "-m", "shardkv_cli.launcher.launch", "--nodes", "6", "--port", str(first)]
     place = ["--dir", str(tmp_path), "--bind", there, "--bind-source-addr", there]

@@ -1,12 +1,10 @@
 """Published messages between real nodes that are busy, far behind, or of two releases."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 import pytest
 
-from tests.released.released import V0_9
+from tests.released.released import LAST
 from tests.support.any_cluster import OPTIONS, any_cluster, ask
 from tests.support.processes import Node, wait_for
 from tests.wire.cluster.name_script import SCRIPT
@@ -49,7 +47,7 @@ def test_spublish_does_not_wait_for_the_link_to_another_shard():
 
 def test_a_cluster_with_the_last_release_delivers_every_message_both_ways():
     with ExitStack() as running:
-        old, new = nodes = [running.enter_context(kind(**OPTIONS, **UNLIMITED)) for kind in (V0_9, Node)]
+        old, new = nodes = [running.enter_context(kind(**OPTIONS, **UNLIMITED)) for kind in (LAST, Node)]
         ask(old, "CLUSTER", "ADDSLOTSRANGE", 0, 8191)
         ask(new, "CLUSTER", "ADDSLOTSRANGE", 8192, 16383)
         ask(new, "CLUSTER", "MEET", old.host, old.port)

@@ -1,7 +1,5 @@
 """CLUSTER RESET empties a node's files, and the tools bring such a node back."""
 
-from __future__ import annotations
-
 import errno
 import json
 import shutil
@@ -208,6 +206,10 @@ def test_check_names_each_reset_and_its_first_command_brings_the_node_back(shard
     assert voters_at(primary) == set(map(place, shard[:3]))
 
 
+def is_replica(node):
+    return ask(node, "ROLE")[0] == b"slave"
+
+
 def test_a_keeper_without_spares_brings_back_most_voters(shard):
     primary, *voters, _ = shard
     keeper = Told("--seed", place(primary), "--keep", "--gone-after", 1, "--pause", 0.2, "--dir", primary.folder)
@@ -215,7 +217,8 @@ def test_a_keeper_without_spares_brings_back_most_voters(shard):
         keeper.wait(keeper.is_well)
         for node in voters:
             ask(node, "CLUSTER", "RESET")
-        keeper.wait(lambda: len(keeper.done("rejoin")) == 2 and keeper.is_well())
+        # A step counts as failed if its reply is cut off when the primary loses its majority, although it has worked.
+        keeper.wait(lambda: keeper.done("rejoin") and keeper.is_well() and all(map(is_replica, voters)))
     finally:
         keeper.end()
     assert_healthy(primary)

@@ -1,7 +1,5 @@
 """Options and users that belong to the cluster, on real nodes."""
 
-from __future__ import annotations
-
 import stat
 from contextlib import ExitStack
 
@@ -106,7 +104,9 @@ def test_the_admin_changes_the_cluster_and_check_names_what_differs():
         new.restart()
         assert own(new, "ACL", "USERS", password="old") == [b"default"]
         assert own(new, "CONFIG", "GET", "durability", password="old")[1] == b"quorum"
-        own(new, "CLUSTER", "RESET", password="old")
+        stored = (new.folder / "nodes.conf.shared").read_bytes()
+        wait_for(lambda: own(new, "CLUSTER", "RESET", password="old") == "OK")  # It is refused during a full sync.
+        assert "belongs to no cluster" in own(new, "_SHARED", stored, password="old").text
         assert not (new.folder / "nodes.conf.shared").exists()
 
         said("config", *login, place(new), "setuser", "tester", "on")

@@ -1,7 +1,5 @@
 """The AOF of a real node: on disk, across restarts, and exchanged with a redis-server."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Callable, Iterator
@@ -50,7 +48,7 @@ def rewritten(client: Client) -> None:
 def log_files(server: Server) -> dict[str, bytes]:
     """The AOF's files by name."""
     paths = sorted((server.folder / FOLDER).iterdir())
-    return {path.name: path.read_bytes() for path in paths if path.suffix != ".lock"}
+    return {path.name: path.read_bytes() for path in paths if path.suffix not in (".lock", ".snapshots")}
 
 
 def fill(client: Client) -> None:
@@ -230,7 +228,7 @@ def test_a_damaged_middle_is_refused_with_its_place_and_left_alone(folder: Path)
 
 
 def test_a_node_says_truly_that_writes_cannot_be_logged_and_recovers(start_node: StartNode) -> None:
-    node = start_node(**LOGGED)
+    node = start_node(**LOGGED, appendfsync="everysec")
     with node.client() as client:
         client.must("SET", "a", 1)
         size = int(info(client, "aof_current_size"))
@@ -385,7 +383,7 @@ def test_history_that_was_kept_goes_as_soon_as_it_may(start_node: StartNode) -> 
         assert [line.split()[-1] for line in manifest.read_text().splitlines()] == ["b", "h", "h", "h", "h", "i"]
         client.must("CONFIG", "SET", "aof-disable-auto-gc", "no")
         assert [line.split()[-1] for line in manifest.read_text().splitlines()] == ["b", "i"]
-        wait_for(lambda: sum(path.suffix != ".lock" for path in manifest.parent.iterdir()) == 3)
+        wait_for(lambda: sum(path.suffix not in (".lock", ".snapshots") for path in manifest.parent.iterdir()) == 3)
 
 
 def test_debug_loadaof_replaces_the_functions(start_node):

@@ -1,7 +1,5 @@
 """Every type and encoding goes between a node and Redis 8.8 or Valkey 9.1, in both directions and by every route."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path
@@ -11,10 +9,11 @@ from shardkv_cli.exits import Failure
 from shardkv_cli.live.snapshot import Restores
 
 from tests.support.differential import requests_of
-from tests.support.oracle import SETTINGS, Redis88, Valkey
+from tests.support.oracle import SETTINGS, Redis, Redis88, Valkey
 from tests.support.processes import Node, Server, wait_for
 from tests.support.replication import fill, link_to, replication
 from tests.support.wire import Client
+from tests.wire.admin.following import bring, lone
 from tests.wire.disk.redis88_content import COMMON, REDIS_ONLY, contents
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
@@ -79,6 +78,15 @@ def test_a_live_import_brings_everything(old: type[Server], new: type[Server], t
                 wait_for(lambda: agree(one, two), 20)
             finally:
                 importing.kill()
+
+
+@pytest.mark.parametrize("kind", [Redis, Redis88, Valkey])
+def test_a_live_import_gives_each_server_its_form_of_a_disputed_stream(kind: type[Server], tmp_path: Path) -> None:
+    with Node(**OPTIONS) as source, lone(kind) as target, source.client() as one, target.client() as two:
+        for length in (1, 16_378, 2):
+            one.must("XADD", "events", "*", "body", b"x" * length)
+        assert bring(source, target, tmp_path / "at", "--hold", "1").returncode == 0
+        assert two("XRANGE", "events", "-", "+") == one("XRANGE", "events", "-", "+")
 
 
 def test_a_snapshot_that_valkey_takes_during_a_slot_import(tmp_path: Path) -> None:

@@ -1,7 +1,5 @@
 """A primary that gets SIGTERM while it writes its initial AOF finishes that file, and then stops."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal
@@ -98,5 +96,6 @@ def test_the_node_keeps_running_if_the_aof_fails(waiting):
     wait_for(lambda: "The initial AOF could not be written, can't exit." in waiting.log)
     with waiting.client() as client:
         assert "shutdown_in_milliseconds" not in replication(client, "server")
-        assert client.must("INCR", "key") == 2
+        assert client.must("GET", "key") == b"1"
+        assert client("INCR", "key").code == "MISCONF"
     waiting.kill()

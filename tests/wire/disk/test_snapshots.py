@@ -1,7 +1,5 @@
 """Snapshots of a real node: in the background, by the save points, at the end, and loaded again at the start."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal
@@ -110,7 +108,7 @@ def test_a_restart_loads_the_last_snapshot(start: Start, way: str) -> None:
         assert info(client)["rdb_changes_since_last_save"] == "0"
         assert client.must("DBSIZE") == 510
         assert client("TTL", "text") in range(900, 1001)
-    assert sorted(path.name for path in node.folder.iterdir()) == [f"{node.port}.log", "dump.rdb"]
+    assert sorted(path.name for path in node.folder.iterdir()) == [f"{node.port}.log", "dump.rdb", "dump.rdb.lock"]
 
 
 def test_a_node_without_save_points_saves_at_shutdown_only_on_request(start: Start) -> None:
@@ -184,7 +182,7 @@ def test_a_background_save_is_reported_and_can_be_cancelled(start: Start) -> Non
         assert not Path(f"/proc/{child}").exists()
         fields = info(client)
         assert (fields["rdb_last_bgsave_status"], fields["rdb_changes_since_last_save"]) == ("ok", "0")
-        assert sorted(path.name for path in node.folder.iterdir()) == [f"{node.port}.log", "dump.rdb"]
+        assert sorted(path.name for path in node.folder.iterdir()) == [f"{node.port}.log", "dump.rdb", "dump.rdb.lock"]
         client.must("CONFIG", "SET", "save", "")
         client.must("DEBUG", "POPULATE", 500)
         client.must("BGSAVE")
@@ -222,9 +220,7 @@ def test_a_folder_that_is_gone_stops_writes_and_the_shutdown(start: Start, tmp_p
         client.must("CONFIG", "SET", "dir", str(gone))
         gone.rmdir()
         assert client("SAVE") == Refusal("ERR")
-        assert info(client)["rdb_last_bgsave_status"] == "ok"
-        client.must("BGSAVE")
-        wait_for(lambda: info(client)["rdb_last_bgsave_status"] == "err")
+        assert info(client)["rdb_last_bgsave_status"] == "err"
         assert client("SET", "a", "b") == Refusal(MISCONF)
         assert client("PING") == Refusal(MISCONF)
         assert client.must("GET", "a") == b"b"

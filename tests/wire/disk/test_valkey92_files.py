@@ -1,9 +1,8 @@
 """Snapshots and AOFs of Valkey 9.2. They are constructed from the description of the format."""
 
-from __future__ import annotations
-
 import re
 import sys
+from compression import zstd
 from io import BytesIO
 from pathlib import Path
 
@@ -23,11 +22,6 @@ from tests.support.backup_clusters import admin, lone_cluster
 from tests.support.engine_client import EngineClient
 from tests.support.fake_primary import FakePrimary, greet, until_closed
 from tests.support.processes import Node, wait_for
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
 
 pytestmark = pytest.mark.wire
 

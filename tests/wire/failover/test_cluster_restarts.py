@@ -1,7 +1,5 @@
 """The copy with the most writes wins, however the primary has lost them."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from contextlib import suppress
@@ -11,6 +9,7 @@ import pytest
 import shardkv
 from shardkv.errors import ReplyError
 from tests.support.processes import Node, wait_for
+from tests.support.reboots import reboot
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
@@ -61,6 +60,7 @@ def test_after_a_power_cut_the_longest_aof_of_each_shard_wins(durability):
             for node, count in zip(nodes, kept, strict=True):
                 node.kill()
                 os.truncate(aof_of(node), sizes[node, count])
+                reboot(node.folder)
         for node in [*(replica for _, replica in shards), *(primary for primary, _ in shards)]:
             node.restart()
         wait_for(lambda: all(map(is_linked, shards)), 40)

@@ -1,11 +1,11 @@
 """Real nodes keep the better copy and what a full sync replaces, and ``check`` leads out of each refusal."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil
 import sys
+from contextlib import suppress
+from functools import partial
 
 import pytest
 
@@ -241,6 +241,14 @@ def test_fix_does_not_choose_between_two_primaries_with_keys_of_one_slot(cluster
     assert ask(owner, "GET", "b") == b"right"
 
 
+def replies_once_given_up(node, *requests):
+    """None until the node knows that. A former primary disconnects its clients at about that moment."""
+    with suppress(ConnectionError), node.client() as client:
+        if b"shardkv_phase:given-up" in client.must("INFO"):
+            return client.pipeline(requests)
+    return None
+
+
 def test_hosts_that_recover_has_given_up_stay_out_until_they_are_emptied(cluster_nodes):
     *lost, survivor = nodes = cluster_nodes(3, **OPTIONS, cluster_allow_reads_when_down="yes")
     create(nodes)
@@ -252,9 +260,8 @@ def test_hosts_that_recover_has_given_up_stay_out_until_they_are_emptied(cluster
     for node in lost:
         node.start()
         ask(survivor, "CLUSTER", "MEET", node.host, node.port)
-        wait_for(lambda node=node: b"shardkv_phase:given-up" in ask(node, "INFO"), 60)
-        with node.client() as client:
-            assert client("GET", KEYS[0]).text.startswith("CLUSTERDOWN")
+        (reply,) = wait_for(partial(replies_once_given_up, node, ("GET", KEYS[0])), 60)
+        assert reply.text.startswith("CLUSTERDOWN")
     wait_for(lambda: run(printed(lost[0], "given-up")), 60)
     assert ask(lost[1], "DBSIZE") == len(KEYS)
     ask(lost[1], "CLUSTER", "RESET")

@@ -3,10 +3,9 @@
 The timeouts are so long that only what a test does can end a wait. A large job stays on its way until it is read.
 """
 
-from __future__ import annotations
-
 import signal
 import sys
+import time
 from collections.abc import Callable
 from contextlib import suppress
 
@@ -59,7 +58,7 @@ def blocked_on(node: Node) -> bool:
 
 def stop_until_it_refuses(node: Node) -> None:
     def refuses() -> bool:
-        with suppress(ConnectionRefusedError), node.client():
+        with suppress(ConnectionRefusedError, ConnectionResetError), node.client():
             return False
         return True
 
@@ -146,6 +145,7 @@ def test_a_relay_delivers_the_last_reply_of_a_front_that_has_exited(kind) -> Non
             assert client.pending(60)
             front.signal(signal.SIGTERM)
             assert front.process.wait(60) == 0
+            time.sleep(1)  # The relay looks at the connection several times, and sees no progress.
             client.send("PING")
             assert client.read() == job
 
@@ -205,7 +205,7 @@ def test_a_front_does_not_wait_for_a_shard_that_has_exited() -> None:
 def test_a_slow_client_does_not_hold_up_a_primarys_only_way_to_save_its_data(option) -> None:
     with any_cluster(Patient, 1, 0) as cluster:
         (node,) = cluster.primaries
-        ask(node, "CONFIG", "SET", *option)
+        ask(node, "CONFIG", "SET", "appendonly", "no", *option)
         with connect(node) as client:
             client.pipeline([("SET", "precious", 1), ("RPUSH", NEAR, LARGE)])
             client.send("LPOP", NEAR)

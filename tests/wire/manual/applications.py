@@ -1,7 +1,5 @@
 """Applications that keep using a launched cluster, and record each failed request, wrong reply and lost message."""
 
-from __future__ import annotations
-
 import sys
 import threading
 import time
@@ -86,11 +84,6 @@ class Applications:
         del before["the map"]
         wait_for(lambda: all(self._rounds[name] > rounds + 1 for name, rounds in before.items()), _PATIENCE, "requests")
         self._real.go_on()
-
-    def forgive(self, text: str) -> None:
-        """Forget the errors so far that contain this text."""
-        for each in self._real:
-            each.harm[:] = [harm for harm in each.harm if text not in harm.text]
 
     def harm(self) -> list[object]:
         """All that has gone wrong so far."""

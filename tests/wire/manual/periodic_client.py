@@ -4,8 +4,6 @@ It reads the slot map only periodically, follows MOVED and ASK for each request 
 request only at the same address, and reads from replicas.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
@@ -31,11 +29,10 @@ class Unreachable(ConnectionError):
 
 
 class SlotMap:
-    """What the threads of one application share. ``patience`` is the seconds for which they dial a closed port."""
+    """What the threads of one application share."""
 
     def __init__(self, connect: Callable[[str], Client], seeds: Iterable[str]) -> None:
         self.connect = connect
-        self.patience = 0.0
         self.used_at: dict[str, float] = {}  #: when each node was sent the last request that it has answered
         self._places = list(seeds)
         self._shards: list[tuple[int, int, str, list[str]]] = []
@@ -102,7 +99,6 @@ class PeriodicClient:
         raise AssertionError(f"{words} by {path}: {reply.text}")
 
     def _send(self, place: str, requests: list[tuple[Word, ...]]) -> Reply:
-        began = time.monotonic()
         while True:
             sent, is_new = time.monotonic(), place not in self._links
             try:
@@ -113,9 +109,8 @@ class PeriodicClient:
             except OSError:
                 if link := self._links.pop(place, None):
                     link.close()
-                if is_new and sent >= began + self._slots.patience:
+                if is_new:
                     raise Unreachable(place, time.monotonic() - self._slots.used_at.get(place, 0)) from None
-                time.sleep(0.1 * is_new)
             else:
                 self._slots.used_at[place] = max(sent, self._slots.used_at.get(place, 0))
                 return reply

@@ -1,7 +1,5 @@
 """Quick checks of what examples/ has for containers and systemd. ``make containers`` runs it with the real tools."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil
@@ -22,7 +20,6 @@ pytestmark = pytest.mark.wire
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
 CONTAINERS = EXAMPLES / "containers"
-STOP = "--shutdown-on-sigterm failover"
 UNIT = EXAMPLES / "systemd" / "shardkv-node@.service"
 
 
@@ -62,6 +59,21 @@ def test_the_examples_have_the_backlog_of_production_and_the_memory_limit_of_the
     assert int(limit) >= 2 * (pod.maxmemory >> 20) + 100 + 2 * 256
 
 
+def test_one_service_builds_the_image_and_none_pulls_it() -> None:
+    text = (CONTAINERS / "compose.yaml").read_text()
+    shared, _, services = text.partition("\nservices:\n")
+    assert [len(re.findall(r"^ +build:", part, re.M)) for part in (shared, services)] == [0, 1]
+    assert re.findall(r"^ +pull_policy: (\w+)", text, re.M) == ["never"]
+    assert "pull_policy" in shared
+
+
+def test_a_pod_serves_until_the_service_has_dropped_it_and_then_has_a_minute_to_stop() -> None:
+    node, _, _ = (EXAMPLES / "kubernetes/shardkv.yaml").read_text().partition("- name: join")
+    [pause] = re.findall(r'preStop: { exec: { command: \[sleep, "(\d+)"\] } }', node)
+    [grace] = re.findall(r"terminationGracePeriodSeconds: (\d+)", node)
+    assert 0 < int(pause) <= int(grace) - 60
+
+
 # ---- the entry point
 
 
@@ -87,22 +99,23 @@ def started(tmp_path: Path, *words: str, **variables: str) -> list[str]:
 @pytest.mark.parametrize(
     ("words", "runs"),
     [
-        ("shardkv-node", "shardkv-node --protected-mode no STOP"),
-        ("--appendonly yes", "shardkv-node --appendonly yes --protected-mode no STOP"),
-        ("redis-server --port 7000", "shardkv-node --port 7000 --protected-mode no STOP"),
-        ("open.conf --port 7000", "shardkv-node open.conf --port 7000 --protected-mode no STOP"),
-        ("guarded.conf", "shardkv-node guarded.conf STOP"),
-        ("--protected-mode yes", "shardkv-node --protected-mode yes STOP"),
-        ("--shutdown-on-sigterm save", "shardkv-node --shutdown-on-sigterm save --protected-mode no"),
+        ("shardkv-node", "shardkv-node"),
+        ("--appendonly yes", "shardkv-node --appendonly yes"),
+        ("redis-server --port 7000", "shardkv-node --port 7000"),
+        ("node.conf --port 7000", "shardkv-node node.conf --port 7000"),
+        ("redis-server - --port 7000", "shardkv-node - --port 7000"),
         ("--version", "shardkv-node --version"),
         ("shardkv-node launch --nodes 3", "shardkv-node launch --nodes 3"),
         ("redis-cli -h db ping", "redis-cli -h db ping"),
     ],
 )
 def test_the_image_takes_what_that_of_redis_takes(words: str, runs: str, tmp_path: Path) -> None:
-    (tmp_path / "open.conf").write_text("port 7000\n# protected-mode yes\n")
-    (tmp_path / "guarded.conf").write_text("port 7000\nprotected-mode yes\n")
-    assert started(tmp_path, *words.split()) == runs.replace("STOP", STOP).split()
+    assert started(tmp_path, *words.split()) == runs.split()
+
+
+def test_a_variable_turns_protected_mode_off_unless_an_argument_turns_it_on(tmp_path: Path) -> None:
+    found = started(tmp_path, "--protected-mode", "yes", ALLOW_EMPTY_PASSWORD="yes")
+    assert found == ["shardkv-node", "--protected-mode", "no", "--protected-mode", "yes"]
 
 
 def health(port: int, **variables: str) -> subprocess.CompletedProcess[str]:
@@ -174,9 +187,9 @@ def test_quotes_that_a_compose_file_passes_as_text_are_removed(option: str, quot
 @pytest.mark.parametrize(
     ("words", "runs"),
     [
-        ("shardkv-node", "shardkv-node OPTIONS --protected-mode no STOP"),
-        ("redis-stack-server --port 7000", "shardkv-node OPTIONS --port 7000 --protected-mode no STOP"),
-        ("a.conf --protected-mode yes", "shardkv-node a.conf OPTIONS --protected-mode yes STOP"),
+        ("shardkv-node", "shardkv-node OPTIONS"),
+        ("redis-stack-server --port 7000", "shardkv-node OPTIONS --port 7000"),
+        ("a.conf --protected-mode yes", "shardkv-node a.conf OPTIONS --protected-mode yes"),
         ("redis-cli ping", "redis-cli ping"),
     ],
 )
@@ -185,7 +198,7 @@ def test_the_image_reads_the_variables_of_redis_stack(words: str, runs: str, tmp
         tmp_path, *words.split(), REDIS_ARGS="--requirepass * --appendonly yes", REDISEARCH_ARGS="TIMEOUT 9"
     )
     options = "--loadmodule redisearch.so TIMEOUT 9 --requirepass * --appendonly yes"
-    assert found == runs.replace("OPTIONS", options).replace("STOP", STOP).split()
+    assert found == runs.replace("OPTIONS", options).split()
 
 
 def test_the_image_refuses_to_launch_without_the_options_of_a_variable(tmp_path: Path) -> None:
@@ -199,4 +212,4 @@ def test_redis_server_in_a_shell_command_starts_a_node(tmp_path: Path) -> None:
     (tmp_path / "entrypoint.sh").chmod(0o755)
     (tmp_path / "redis-server").symlink_to("entrypoint.sh")
     runs = started(tmp_path, "sh", "-c", "redis-server --requirepass secret")
-    assert runs == ["shardkv-node", "--requirepass", "secret", "--protected-mode", "no", *STOP.split()]
+    assert runs == ["shardkv-node", "--requirepass", "secret"]

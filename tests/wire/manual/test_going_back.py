@@ -1,7 +1,8 @@
 """An application moves into the cluster of deploying.md, and goes back to its old servers by the manual's commands."""
 
-from __future__ import annotations
-
+import json
+import shlex
+import subprocess
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -23,11 +24,16 @@ PASSWORD = "old-password"
 
 
 def move_in(cluster: Production, old: Server) -> None:
-    """After the cutover, the application changes and deletes keys, and a library."""
-    cluster.admin("import", f"redis://{place(old)}", "--to", cluster.primary().place, "--hold", 5, "--yes")
+    """After the cutover, the application changes and deletes keys, and a library. Then the printed commands open the
+    old servers again."""
+    words = f"redis://{place(old)}", "--to", cluster.primary().place, "--hold", 5, "--yes", "--json"
+    done = cluster.run_admin("import", *words)
+    assert done.returncode == 0, done.stderr
     with cluster.primary().client() as client:
         for words in (("DEL", "{a}paid"), ("INCR", "{b}visits"), ("SET", "new", 1), ("FUNCTION", "FLUSH")):
             client.must(*words)
+    for command in json.loads(done.stdout)["reopen"]:
+        subprocess.run(shlex.split(command), check=True)
 
 
 def go_back(cluster: Production, old: list[Server], heading: str) -> None:

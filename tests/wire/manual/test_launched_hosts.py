@@ -1,7 +1,5 @@
 """``launch`` on each of three hosts and ``create-cluster`` give a production cluster, as docs/deploying.md says."""
 
-from __future__ import annotations
-
 import json
 import signal
 import socket
@@ -84,10 +82,13 @@ def test_the_commands_of_the_manual_give_one_shard_that_grows_to_three(tmp_path)
         application = cluster.localized(*blocks(PAGE, "python"))
         assert cluster.run(sys.executable, "-c", application) == "b'hello'"
         cluster.follow(blocks(PAGE, "text", "## Alerts")[0])
-        *variables, job = blocks(PAGE, "text", "## The nightly backup")[0].replace("/etc/shardkv", ".").splitlines()
+        user, crontab = blocks(PAGE, "text", "## The nightly backup")[:2]
+        cluster.follow(user)
+        *variables, job = crontab.replace("/etc/shardkv", ".").splitlines()
         job = job.partition("/usr/local/bin/")[2].replace("/var/backups/shardkv", "backups")
         cluster.run("bash", "-ec", cluster.localized(" ".join([*variables, job])))
         [backup] = (tmp_path / "backups").glob("*/nodes.json")
+        assert "monitor" in backup.with_name("shared-config.json").read_text()
         cluster.follow(f"shardkv-admin restore 10.0.0.1:7000 {backup.parent}")
         for host in hosts:
             host.stop()

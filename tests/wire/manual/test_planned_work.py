@@ -1,7 +1,5 @@
 """Planned work on the cluster of docs/deploying.md costs no request, no message, no alert and no warning."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterator
@@ -10,7 +8,7 @@ from contextlib import ExitStack, contextmanager
 import pytest
 
 from shardkv.state.replication.departure import QUIET_MS
-from tests.released.released import V0_10, source
+from tests.released.released import LAST, source
 from tests.support.launched import GROWING, LaunchedHost
 from tests.support.manual import blocks
 from tests.support.processes import wait_for
@@ -29,8 +27,8 @@ PERIOD = 5
 LIBRARIES = ("redis-py", "ioredis", "node-redis")
 
 
-def create_with_version_0_10(cluster: Monitored) -> list[LaunchedHost]:
-    folders = os.pathsep.join(str(source(V0_10.commit) / folder) for folder in ("", "nodes", "cli"))
+def create_with_last_release(cluster: Monitored) -> list[LaunchedHost]:
+    folders = os.pathsep.join(str(source(LAST.commit) / folder) for folder in ("", "nodes", "cli"))
     hosts = [cluster.host(f"10.0.0.{number}") for number in (1, 2, 3)]
     for host in hosts:
         host.prefix = "env", f"PYTHONPATH={folders}"
@@ -65,21 +63,11 @@ def fail_over(cluster: Monitored, host: LaunchedHost) -> None:
 
 
 def upgrade(cluster: Monitored, applications: Applications) -> None:
-    """A node of 0.10.0 does not wait for clients, so the operator moves the primaries first, as the manual says. A
-    client that reads from such a replica has to dial it until it is back, as Lettuce does. A primary of 0.10.0 can
-    also disconnect a client when it steps down, and only node-redis does not repeat its requests then."""
-    applications.slots.patience = PATIENCE
     for host in cluster.hosts:
-        fail_over(cluster, host)
-        wait_for(lambda host=host: applications.slots.primaries.isdisjoint(host.nodes), PATIENCE)
-        applications.go_on()
         host.prefix = ()
         restart(cluster, host)
-    applications.go_on()
-    applications.forgive("Socket closed")
     cluster.follow(SPREAD)
     applications.go_on()
-    applications.slots.patience = 0
 
 
 def grow_and_shrink(cluster: Monitored, applications: Applications, fourth: LaunchedHost) -> None:
@@ -105,11 +93,11 @@ def wait_until_no_alert_is_pending(cluster: Monitored) -> None:
 @pytest.mark.long
 def test_an_upgrade_and_all_other_planned_work_cost_nothing(tmp_path):
     with Monitored(tmp_path) as cluster, ExitStack() as stack, ExitStack() as with_old_password:
-        hosts = create_with_version_0_10(cluster)
+        hosts = create_with_last_release(cluster)
         stack.enter_context(cluster.prometheus(waits_in_seconds=False))
         applications = with_old_password.enter_context(Applications(cluster, PERIOD, LIBRARIES))
 
-        with step("upgrade", cluster, most_syncs=1):  # A paused primary of 0.10.0 can send a PING past its successor.
+        with step("upgrade", cluster):
             upgrade(cluster, applications)
 
         with step("password", cluster):

@@ -3,8 +3,6 @@
 Each ends with a restart of all nodes, after which every acknowledged write must be there.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import signal
@@ -14,7 +12,7 @@ from contextlib import ExitStack, contextmanager
 import pytest
 
 from tests.bench import restarts
-from tests.released.released import V0_5_EARLY, source
+from tests.released.released import LAST, source
 from tests.support.manual import blocks
 from tests.support.oracle import Redis88
 from tests.support.processes import wait_for
@@ -149,7 +147,7 @@ def test_a_lost_primary_is_replaced_by_a_reused_host():
 @pytest.mark.long
 def test_the_last_release_is_upgraded_node_by_node():
     cluster = Production(**SLOW_SYNC)
-    folders = os.pathsep.join(str(source(V0_5_EARLY.commit) / folder) for folder in ("", "nodes", "cli"))
+    folders = os.pathsep.join(str(source(LAST.commit) / folder) for folder in ("", "nodes", "cli"))
     for host in cluster.hosts:
         host.program = ("env", f"PYTHONPATH={folders}", *host.program)
     with cluster, writing(cluster) as application:
@@ -159,7 +157,9 @@ def test_the_last_release_is_upgraded_node_by_node():
             assert host.terminate(60) == 0
             host.start()
             cluster.follow("\n".join(steps("docs/upgrading.md", "## Without downtime")))
-            assert all(b"durability_in_sync:0" not in each.ask("INFO", "replication") for each in cluster.hosts)
+            for each in cluster.hosts:  # Only a replica that is slower than the other may be outside the set.
+                info = each.ask("INFO", "replication")
+                assert b"durability_in_sync:0" not in info or b"durability_standby:1" in info
             application.goes_on()
 
 

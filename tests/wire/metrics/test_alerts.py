@@ -1,7 +1,5 @@
 """The Prometheus rules in examples/, evaluated by promtool, and the metrics of real nodes that they rest on."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess
@@ -120,7 +118,7 @@ CASES = [
     (THREE, {"redis_durability_refusing": 1}, "QuorumNotMet"),
     (THREE, {"redis_aof_last_write_status": 0}, "DiskFailing"),
     (THREE, {"redis_rdb_last_bgsave_status": 0}, "DiskFailing"),
-    (THREE, {"redis_cluster_failing_nodes": 1}, "MemberFailing"),
+    (THREE, {"redis_cluster_failing_node": 1}, "MemberFailing"),
     (THREE, {"redis_cross_shard_oldest_lock_milliseconds": 9000}, "TransactionStuck"),
     (THREE, {"redis_cluster_open_slots": 1}, "MigrationStuck"),
     (THREE, {"redis_tls_server_cert_expires_in_seconds": 86400}, "CertificateExpiring"),
@@ -131,11 +129,18 @@ CASES = [
 def failing_in_turn(minutes, expectation):
     """Six members fail one after the other, each for so many minutes."""
     inputs = [{"series": 'up{job="shardkv"}', "values": "1x30"}]
-    inputs.append({"series": 'redis_cluster_failing_nodes{job="shardkv"}', "values": "1x30"})
     for member in range(6):
         values = " ".join(["_"] * (member * minutes) + ["1"] * minutes + ["stale"])
         inputs.append({"series": f'redis_cluster_failing_node{{job="shardkv",member="{member}"}}', "values": values})
     return {"name": f"in turn {minutes}", "interval": "1m", "input_series": inputs, "promql_expr_test": [expectation]}
+
+
+def backed_up(first, expectation):
+    """For 27 hours, a node reports a backup at this time, and another one has missed it."""
+    name = "redis_cluster_last_backup_timestamp_seconds"
+    levels = {"up{": 1, f'{name}{{instance="0",': first, f'{name}{{instance="1",': min(first, 1)}
+    inputs = [{"series": f'{head}job="shardkv"}}', "values": f"{level}x810"} for head, level in levels.items()]
+    return {"name": f"backup at {first}", "interval": "2m", "input_series": inputs, "promql_expr_test": [expectation]}
 
 
 @pytest.mark.long
@@ -149,7 +154,8 @@ def test_each_alert_fires_for_its_cause_and_no_other(tmp_path):
             "exp_samples": [{"labels": f'{{alertname="Shardkv{name}"}}', "value": 1} for name in alerts.split()],
         }
 
-    assert set(re.findall(r"alert: Shardkv(\w+)", RULES.read_text())) == {w for case in CASES for w in case[2].split()}
+    tested = {"BackupOverdue", *(name for case in CASES for name in case[2].split())}
+    assert set(re.findall(r"alert: Shardkv(\w+)", RULES.read_text())) == tested
     tests = [
         {
             "name": f"{layout} {changes}",
@@ -160,6 +166,7 @@ def test_each_alert_fires_for_its_cause_and_no_other(tmp_path):
         for layout, changes, alerts in CASES
     ]
     tests += [failing_in_turn(1, expecting("4m", "")), failing_in_turn(5, expecting("4m", "MemberFailing"))]
+    tests += [backed_up(at, expecting("27h", alert)) for at, alert in ((0, ""), (1, "BackupOverdue"), (7200, ""))]
     (tmp_path / "tests.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": tests}))
     for words in (["check", "rules", RULES], ["test", "rules", tmp_path / "tests.yml"]):
         done = subprocess.run([promtool, *words], capture_output=True, text=True, check=False, timeout=300)

@@ -1,7 +1,5 @@
 """The dashboard: access control, its documents, and the page in a browser."""
 
-from __future__ import annotations
-
 import json
 import re
 import socket
@@ -18,7 +16,6 @@ from shardkv_node.metrics.server import MetricsServer
 
 from shardkv.cluster.topology.nodes import bitmap_of_range
 from tests.support.browser import Browser
-from tests.support.browser_tools import chromium
 from tests.support.engine_client import EngineClient
 from tests.support.painted_cluster import paint, thirty_shards
 from tests.support.ports import free_port
@@ -76,8 +73,22 @@ def test_each_user_sees_what_they_may_ask_for(start_node: Start) -> None:
         assert ask(port, "/", headers=basic("eyes:look"))[0].status == 200
         assert ask(port, "/node.json", headers=basic("eyes:look"))[0].status == 200
         refused, body = ask(port, "/slow.json", headers=basic("eyes:look"))
-        assert (refused.status, body) == (403, b"This user may not run SLOWLOG GET.\n")
+        assert (refused.status, body) == (
+            403,
+            b"This user may not run SLOWLOG GET. It needs the ACL rule +slowlog|get.\n",
+        )
         assert ask(port, "/cluster.json", headers=basic("eyes:look"))[0].status == 403
+        client.must("ACL", "SETUSER", "eyes", "-info")
+        for path in ("/", "/metrics", "/targets"):
+            refused, body = ask(port, path, headers=basic("eyes:look"))
+            assert (refused.status, body) == (403, b"This user may not run INFO. It needs the ACL rule +info.\n")
+    prompt, body = ask(port, "/")
+    assert "the user name is default" in prompt.headers["WWW-Authenticate"]
+    assert b"the user name default" in body
+    assert ask(port, "/", headers=basic(":secret"))[0].status == 200
+    with node.client() as client:
+        client.pipeline([("AUTH", "secret"), ("ACL", "SETUSER", "default", "nopass", "-info")])
+    assert ask(port, "/")[0].status == 401
 
 
 def test_without_a_password_no_other_name_leads_here(start_node: Start) -> None:
@@ -108,23 +119,6 @@ def test_the_page_is_whole_and_puts_no_text_in_as_markup() -> None:
 
 
 # ---- in a browser
-
-
-@pytest.fixture(scope="module")
-def _browser() -> Iterator[Browser]:
-    if chromium() is None:
-        pytest.skip("there is no Chromium to look at the page with ('make tools' looks for one)")
-    with Browser() as browser:
-        yield browser
-
-
-@pytest.fixture
-def browser(_browser: Browser) -> Iterator[Browser]:
-    """A browser that must have logged no errors by the end."""
-    _browser.look(1280, 900)
-    yield _browser
-    complaints, _browser.complaints = _browser.complaints, []
-    assert [text for text in complaints if "net::ERR_CONNECTION" not in text] == []  # the node may have gone first
 
 
 def test_a_person_sees_what_the_node_does(browser: Browser, start_node: Start) -> None:
@@ -238,19 +232,27 @@ def test_sixty_nodes_fit_on_every_screen_in_light_and_dark(browser: Browser) -> 
         assert browser.run("document.querySelectorAll('#shards tbody tr').length") == 30
         assert "10-99 (90)" in browser.text("#migrations")
         assert "streaming, 12 keys to resend" in browser.text("#migrations")
+        browser.run("byId('map').scrollIntoView()")
         middle = browser.run(
             "(({x, y, width, height}) => [x + width / 2, y + height / 2])"
             "(document.querySelector('#map svg').getBoundingClientRect())"
         )
         browser.tell("Input.dispatchMouseEvent", type="mouseMoved", x=middle[0], y=middle[1])
         browser.wait_for(lambda page: re.fullmatch(r"Slot 82\d\d: 10\.0\.0\.30:7000", page.text("#map-place")))
-        browser.run("clusterView.draw(known.cluster)")
+        browser.run("clusterView.draw(known.cluster, {})")
         assert browser.run("document.querySelectorAll('#map .picked').length") == 1
-        for width, dark in ((360, False), (800, True), (1280, False), (2560, True)):
+        for width, dark in ((360, False), (390, False), (800, True), (1280, False), (2560, True)):
             browser.look(width, 900, dark=dark)
             assert browser.run("document.documentElement.scrollWidth <= innerWidth"), width
             assert browser.run(FAINT) == [], (width, dark)
+            assert browser.run(CUT_NUMBERS) == [], width
 
+
+#: The numbers that do not fit into their section.
+CUT_NUMBERS = """[...document.querySelectorAll("td.number, dd, figure text")].filter((element) => {
+  const own = element.getBoundingClientRect(), frame = element.closest("section").getBoundingClientRect();
+  return element.checkVisibility() && (own.left < frame.left || own.right > frame.right);
+}).map((element) => element.textContent)"""
 
 #: The texts with too little contrast (WCAG AA requires 4.5 to 1).
 FAINT = """(() => {

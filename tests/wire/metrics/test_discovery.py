@@ -1,7 +1,6 @@
 """Prometheus finds all nodes through ``/targets``."""
 
-from __future__ import annotations
-
+import re
 import subprocess
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
@@ -72,6 +71,7 @@ def test_prometheus_finds_an_added_host_and_fires_the_alerts(tmp_path: Path) -> 
         for number, host in enumerate(cluster.hosts, 1):
             text = text.replace(f"10.0.0.{number}:9121", f"{host.host}:{host.metrics_port}")
         assert "10.0.0." not in text
+        text = re.sub(r"\w+_file: ", rf"\g<0>{cluster.folder}/", text)
         (tmp_path / "prometheus.yml").write_text(
             text.replace("15s", "3s").replace('/targets",', '/targets", refresh_interval: 3s,')
         )

@@ -1,14 +1,15 @@
 """The endpoint for Prometheus: official parsers read it, its numbers are those of INFO, and no request harms it."""
 
-from __future__ import annotations
-
 import socket
+import ssl
 from base64 import b64encode
 from collections.abc import Callable, Iterator
-from http.client import HTTPConnection
+from contextlib import closing
+from http.client import HTTPConnection, HTTPSConnection
 
 import pytest
 
+from tests.support.certificates import Authority
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
 from tests.support.wire_replies import Refusal
@@ -170,8 +171,9 @@ def test_a_password_is_asked_for_where_one_is_set(start_node: Start) -> None:
         answer, _ = ask(port)
         assert answer.status == 401
         assert answer.headers["WWW-Authenticate"].startswith("Basic ")
-        for wrong in ("default:wrong", "nobody:secret", "blind:look", "default", ":"):
+        for wrong in ("default:wrong", "nobody:secret", "default", ":"):
             assert ask(port, headers=basic(wrong))[0].status == 401, wrong
+        assert ask(port, headers=basic("blind:look"))[0].status == 403
         assert ask(port, headers={"Authorization": "Basic ***"})[0].status == 401
         assert ask(port, headers={"Authorization": "Bearer x"})[0].status == 401
         info = client.must("INFO", "stats")
@@ -244,3 +246,28 @@ def metered() -> Iterator[tuple[Node, int]]:
     port = free_port()
     with Node(metrics_port=port, save="", appendonly="no") as node:
         yield node, port
+
+
+def test_a_node_with_tls_serves_https_beside_http(start_node, tmp_path):
+    authority, port = Authority(tmp_path), free_port()
+    node = start_node(metrics_port=port, **authority.options(tls_port=free_port()))
+
+    def status(context, path):
+        with closing(HTTPSConnection("127.0.0.1", port, timeout=20, context=context)) as connection:
+            connection.request("GET", path, headers={"Connection": "close"})
+            with connection.getresponse() as answer:
+                return answer.status, b"# TYPE" in answer.read()
+
+    with pytest.raises((ssl.SSLError, ConnectionError)):
+        status(authority.client(None), "/metrics")
+    assert [status(authority.client(), path) for path in ("/metrics", "/ready")] == [(200, True), (200, False)]
+    assert [ask(port, path)[0].status for path in ("/metrics", "/ready", "/slow.json")] == [200] * 3
+    with node.client() as client:
+        client.must("CONFIG", "SET", "port", 0)
+    assert [ask(port, path)[0].status for path in ("/metrics", "/ready", "/slow.json")] == [200, 200, 403]
+    assert status(authority.client(), "/slow.json")[0] == 200
+
+
+def test_a_renamed_slowlog_is_not_shown(start_node):
+    start_node(metrics_port=(port := free_port()), rename_command=["SLOWLOG", "hidden"])
+    assert [ask(port, path)[0].status for path in ("/metrics", "/slow.json")] == [200, 403]

@@ -1,7 +1,5 @@
 """Modules on real nodes: files, replicas, the AOF, and a cluster."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Callable
@@ -66,9 +64,13 @@ def test_a_loaded_module_is_kept_by_config_rewrite_and_needed_by_its_snapshot(tm
             assert client("SAMPLE.STEP") == 3
         node.terminate()
         words = [*Node.program, "--dir", str(tmp_path), "--bind", "127.0.0.1", "--port", str(node.port)]
-        done = subprocess.run(words, capture_output=True, text=True, timeout=60, check=False)
-    assert done.returncode == 1
-    assert "'samp-pile', which is not loaded (see --loadmodule)" in done.stdout
+        from_aof, from_snapshot = (
+            subprocess.run([*words, *more], capture_output=True, text=True, timeout=60, check=False)
+            for more in ((), ("--appendonly", "no"))
+        )
+    assert from_aof.returncode == from_snapshot.returncode == 1
+    assert "load its module with --loadmodule" in from_aof.stdout
+    assert "'samp-pile', which is not loaded (see --loadmodule)" in from_snapshot.stdout
 
 
 def test_a_slow_command_is_named_by_the_slow_log_and_the_watchdog(start_node: Callable[..., Node]) -> None:

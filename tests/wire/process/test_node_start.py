@@ -1,7 +1,5 @@
 """A real node's startup, errors, logging and shutdown, through its command line and signals."""
 
-from __future__ import annotations
-
 import io
 import os
 import re
@@ -78,8 +76,8 @@ def test_a_bad_option_is_reported_with_its_location(tmp_path: Path, refused: Ref
     assert "more.conf, line 2: 'loglevel loud'" in done.stderr
     assert "more.conf, line 2: 'loglevel loud'" in refused("main.conf")
     assert "quotes.conf, line 2: 'logfile \"a': Unbalanced quotes" in refused("quotes.conf")
-    assert "rename.conf, line 2: 'rename-command NOSUCH x': No such command" in refused("rename.conf")
-    assert "taken.conf, line 1: 'rename-command GET SET': Target command name" in refused("taken.conf")
+    assert "rename.conf, line 2: 'rename-command NOSUCH (redacted)': No such" in refused("rename.conf")
+    assert "taken.conf, line 1: 'rename-command GET (redacted)': Target command" in refused("taken.conf")
     assert "dir.conf, line 2: 'dir missing': No such file or directory" in refused("dir.conf")
     assert "missing.conf': No such file or directory" in refused("missing.conf")
 

@@ -1,14 +1,12 @@
 """Whatever options and users are set, a node starts from the file that CONFIG REWRITE writes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from hashlib import sha256
 from pathlib import Path
 
 import pytest
 
-from shardkv.config import conffile, rewrite
+from shardkv.config import conffile
 from shardkv.engine.modules.tables import load_config
 from shardkv.errors import ReplyError
 from tests.faults.boundaries.cases import NUMBERS, TEXTS
@@ -40,12 +38,12 @@ def test_every_accepted_value_is_read_back_from_the_rewritten_file() -> None:
                 config.set([(name.encode(), value)])
             except ReplyError:
                 continue
-            lines = option.kind.lines(name, getattr(config, option.attribute), option.default)
+            lines = option.kind.lines(name, chosen := getattr(config, option.attribute), option.default)
             empty.restore(defaults)
-            empty._given.clear()
             empty.load(conffile.read("\n".join(line for line, _ in lines), "file", lambda path: ()))
             assert not lines or empty.shown(option) == config.shown(option), (name, value)
-    assert rewrite.why_unreadable("port x", config).startswith("line 1: ")
+            empty.load(conffile.read("\n".join(option.kind.overriding_lines(name, chosen)), "file", lambda path: ()))
+            assert empty.shown(option) == config.shown(option), (name, value)
 
 
 @pytest.fixture

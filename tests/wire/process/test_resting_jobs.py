@@ -4,8 +4,6 @@ Any other request would wake all jobs, so these tests watch the node through a s
 In tests no slow pass makes up for a missed event.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from contextlib import ExitStack
@@ -64,6 +62,8 @@ def test_a_growing_aof_is_rewritten(start_node):
 
 LOGGING_FSYNCS = """
 import os, runpy
+from shardkv_node.disk import sync_thread
+sync_thread.is_compiled = lambda *_: False
 for name in ("fsync", "fdatasync"):
     setattr(os, name, lambda fd, real=getattr(os, name): (real(fd), print("an fsync has ended", flush=True))[0])
 runpy.run_module("shardkv_cli.node", None, "__main__")

@@ -1,7 +1,5 @@
 """The endpoint port of one shard with two replicas: one standalone server, whichever node a client connects to."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import sys
@@ -165,8 +163,11 @@ def test_maxclients_counts_the_clients_of_all_nodes(shard, clients):
         clients[0].must("CONFIG", "SET", "maxclients", 10_000)
 
 
-def test_a_node_says_that_replica_priority_has_no_effect(shard):
+def test_only_replica_priority_0_has_an_effect(shard):
     shard.nodes[1].request("CONFIG", "SET", "slave-priority", 0)
+    wait_for(lambda: "nofailover" in shard.nodes[0].request("CLUSTER", "NODES"))
+    shard.nodes[1].request("CONFIG", "SET", "slave-priority", 50)
+    wait_for(lambda: "nofailover" not in shard.nodes[0].request("CLUSTER", "NODES"))
     wait_for(lambda: "replica-priority has no effect in a cluster" in shard.nodes[1].log)
 
 

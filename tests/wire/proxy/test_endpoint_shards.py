@@ -1,7 +1,6 @@
 """The endpoint port of three shards is one server, or says that it is not."""
 
-from __future__ import annotations
-
+import re
 import socket
 from contextlib import ExitStack
 
@@ -198,6 +197,83 @@ def test_the_slow_log_is_that_of_all_shards(connect):
     assert (client("SLOWLOG", "LEN"), len(client("SLOWLOG", "GET", 2))) == (len(entries), 2)
 
 
+def senders_in_slow_log(client, command):
+    """The last word, the address and the name in each entry of a command."""
+    return {(entry[3][-1], *entry[4:6]) for entry in client("SLOWLOG", "GET", -1) if entry[3][0] == command}
+
+
+def named(client, name):
+    """Name a client. Returns its address and its name."""
+    client.must("CLIENT", "SETNAME", name)
+    return re.search(rb"\baddr=(\S+)", client.raw("CLIENT", "INFO"))[1], name
+
+
+@pytest.fixture
+def log_from(connect):
+    """A function that sets the threshold of the slow log, and empties the log unless it is to ``keep`` it."""
+    client = connect()
+
+    def log_from(microseconds, *, keep=False):
+        client.must("CONFIG", "SET", "slowlog-log-slower-than", microseconds)
+        if not keep:
+            client.must("SLOWLOG", "RESET")
+
+    yield log_from
+    log_from(10_000)
+
+
+@pytest.mark.parametrize(
+    "texts",
+    [
+        ["GET %b"],
+        ["TOUCH %b %b"],
+        ["MULTI", "INCR %b", "EXEC"],
+        ["BLMPOP 0.01 1 %b LEFT"],
+        ["EVAL return(1) 1 %b"],
+    ],
+    ids=["one key", "two keys", "a transaction", "a blocking command", "a script"],
+)
+def test_the_slow_log_names_the_clients_of_forwarded_requests(connect, log_from, texts):
+    clients = {name: connect(resp3=name == b"cy") for name in (b"ada", b"bob", b"cy")}
+    senders = {name: named(client, name) for name, client in clients.items()}
+    log_from(0)
+    expected = {}
+    for tag in KEYS:
+        for name, client in clients.items():
+            requests = [text.encode().replace(b"%b", b"{%b}%b" % (tag, name)).split() for text in texts]
+            for words in requests:
+                client.send(*words)
+                if len(words) > 1:
+                    expected.setdefault(words[0], set()).add((words[-1], *senders[name]))
+        for client in clients.values():
+            for _ in texts:
+                client.read()
+
+    def all_are_named():
+        for command, entries in expected.items():
+            assert senders_in_slow_log(clients[b"ada"], command) == entries
+        return True
+
+    log_from(-1, keep=True)
+    wait_for(all_are_named)
+
+
+@pytest.mark.parametrize("threshold", [20, 1000])
+@pytest.mark.parametrize("text", ["LRANGE %b 0 -1", "SORT_RO %b ALPHA LIMIT 0 1"])
+def test_the_slow_log_names_the_client_of_a_request_on_the_fast_path(connect, log_from, threshold, text):
+    client = connect()
+    sender, words = named(client, b"report"), text.encode().replace(b"%b", A).split()
+    client.must("RPUSH", A, *range(100_000))
+    log_from(threshold)
+
+    def logged_entries():
+        client.raw(*words)
+        return senders_in_slow_log(client, words[0])
+
+    wait_for(logged_entries)
+    wait_for(lambda: senders_in_slow_log(client, words[0]) == {(words[-1], *sender)})
+
+
 def requests_of_clients(monitor):
     """The lines of MONITOR without the greetings of nodes, which may connect to each other at any time."""
     return (line for line in iter(monitor.read, None) if not line.partition("] ")[2].startswith(GREETINGS))
@@ -359,3 +435,25 @@ def test_a_script_that_has_kept_to_its_tag_takes_turns_and_can_be_killed_once_it
     finally:
         other.must("CONFIG", "SET", "busy-reply-threshold", 5000)
     assert client("GET", "{c}n") == b"21"
+
+
+def test_a_script_gets_no_numbers_of_one_shard(connect):
+    client, script = connect(), "redis.call('GET', KEYS[1]) return redis.call('INFO', unpack(ARGV))"
+    for key in KEYS * 8:  # A node runs a script in another way once it knows it.
+        for words in ((script, 1, key), (script, 1, key, "keyspace"), ("return redis.call('LASTSAVE')", 1, key)):
+            assert "only one of the shards" in client("EVAL", *words).text
+        assert b"redis_version" in client("EVAL", script, 1, key, "server")
+
+
+def test_no_command_of_a_transaction_runs_later_than_those_that_it_affects(connect):
+    client, writes = connect(), [("SET", A, 1), ("SET", B, 1)]
+
+    def run(*commands):
+        return client.pipeline([("MULTI",), *commands, ("EXEC",)])[-1]
+
+    for early in (("INFO",), ("CLIENT", "NO-TOUCH", "OFF"), ("SCRIPT", "FLUSH")):
+        assert run(early, *writes, ("EVAL", "return 1", 0)).code in ("ERR", "EXECABORT")
+        assert client("EXISTS", A, B) == 0
+    assert run(("INFO",), ("MGET", A, B))[1] == [None, None]
+    assert run(("INFO", "server"), ("SCRIPT", "FLUSH"), *writes)[1:] == ["OK"] * 3
+    assert run(("PUBLISH", "c", 1), ("PING",), *writes, ("CLIENT", "NO-TOUCH", "OFF")) == [0, "PONG", "OK", "OK", "OK"]

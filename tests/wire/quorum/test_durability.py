@@ -1,7 +1,5 @@
 """``durability quorum`` on real nodes: no acknowledged write is lost, and other features still work."""
 
-from __future__ import annotations
-
 import json
 import socket
 import time
@@ -141,6 +139,7 @@ def test_a_write_waits_for_a_replica_until_that_is_voted_out(shard: tuple[Server
     wait_for(lambda: in_sync(primary) == 2, 60, "the replica is in sync again")
 
 
+@pytest.mark.usefixtures("shard")
 def test_without_a_majority_of_nodes_keys_are_refused_until_there_is_one(world: World) -> None:
     primaries, replicas = zip(*(world.shard_of(tag) for tag in ("a", "b", "c")), strict=True)
 
@@ -152,12 +151,25 @@ def test_without_a_majority_of_nodes_keys_are_refused_until_there_is_one(world: 
         except ConnectionError:
             return None
 
+    size = answer("DBSIZE")  # After this reply no write is in doubt, which would get DBSIZE refused.
     for replica in replicas:
         replica.pause()
     try:
         wait_for(lambda: is_refused(answer("GET", "{b}name")), 60, "reads are refused")
+        assert answer("DBSIZE") == size
         assert is_refused(answer("SET", "{b}name", "ada"))
         assert answer("PING") == "PONG"
+        for words in ("FLUSHALL",), ("EVAL_RO", "return 1", "0"), ("FT.SEARCH", "index", "*"):
+            assert is_refused(answer(*words))
+        with primaries[1].client() as client:
+            assert [client("MULTI"), client("CLUSTER", "KEYSLOT", "b"), client("EXEC")] == ["OK", "QUEUED", [3300]]
+            assert [client("MULTI"), client("DBSIZE")] == ["OK", "QUEUED"]
+            assert isinstance(client("EXEC"), list)
+        assert answer("CONFIG", "SET", "cluster-allow-reads-when-down", "yes") == "OK"
+        assert answer("GET", "{b}missing") is None
+        for words in ("SET", "{b}name", "ada"), ("EVAL", "return redis.call('DEL', KEYS[1])", "1", "{b}name"):
+            assert is_refused(answer(*words))
+        assert answer("CONFIG", "SET", "cluster-allow-reads-when-down", "no") == "OK"
     finally:
         for replica in replicas:
             replica.resume()
@@ -167,7 +179,7 @@ def test_without_a_majority_of_nodes_keys_are_refused_until_there_is_one(world: 
 
 def is_refused(reply: object) -> bool:
     """Whether it refuses for lack of a quorum."""
-    return isinstance(reply, Refusal) and reply.code == "NOREPLICAS"
+    return isinstance(reply, Refusal) and reply.code == "CLUSTERDOWN"
 
 
 @pytest.mark.parametrize("story", [kill_a_primary, stop_a_primary, order_a_failover])

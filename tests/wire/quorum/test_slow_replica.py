@@ -1,7 +1,5 @@
 """``durability quorum`` on real nodes while a replica stands still: who waits, and who is in the in-sync set."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket
@@ -14,6 +12,7 @@ from shardkv_cli.access import Access
 from shardkv_cli.address import Address
 from shardkv_cli.advice.examination import unlinked
 from shardkv_cli.survey import asking as survey
+from shardkv_cli.survey.node_info import awaited_in
 from shardkv_testing.cluster import Cluster
 
 from tests.support.forks import run_admin
@@ -223,7 +222,7 @@ def test_a_survey_asks_again_if_the_set_changes_between_two_answers(monkeypatch)
             monkeypatch.undo()
             slow.pause()
             with steady_writes(primary):
-                wait_for(lambda: slow.id not in survey.awaited_in(primary.facts()), 30, "the replica has left the set")
+                wait_for(lambda: slow.id not in awaited_in(primary.facts()), 30, "the replica has left the set")
             early = [await ask(line) for line in lines if line.id != slow.id]
             slow.resume()
             wait_for(is_in_sync, 60)

@@ -1,7 +1,5 @@
 """When a primary of the production configuration answers, and what it says when it does not."""
 
-from __future__ import annotations
-
 import resource
 import socket
 import struct
@@ -13,6 +11,7 @@ from shardkv.resp.encoder import encode
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
 from tests.support.production import APP, Production
+from tests.support.reboots import reboot
 from tests.wire.quorum.answers import answer, first, info
 
 pytestmark = pytest.mark.wire
@@ -119,11 +118,13 @@ def test_a_restarted_primary_says_whom_it_waits_for_and_stops_meanwhile(cluster)
         host.pause()
     for host in cluster.hosts:
         host.kill()
+    reboot(primary.folder)
     primary.start()
     wait_for(lambda: info(primary, "server")["shardkv_phase"] == "comparing")
     reason = info(primary, "server")["shardkv_not_ready"]
     assert reason.startswith("waiting for a copy that may have more data: ")
-    assert primary.ask("GET", "a").text == f"CLUSTERDOWN The cluster is down: {reason}"
+    advice = "If that lasts, run shardkv-admin check for the next step"
+    assert primary.ask("GET", "a").text == f"CLUSTERDOWN The cluster is down: {reason}. {advice}"
     assert f"is not ready (comparing): {reason}" in cluster.admin("check", primary.place, "--json", code=1)
     assert primary.terminate(60) == 0
 
@@ -138,7 +139,7 @@ def test_clients_that_reset_before_their_handshake_leave_no_trace(cluster):
 
 
 def test_a_replica_says_so_while_it_loads():
-    with Node() as node:
+    with Node(appendonly="no") as node:
         with node.client() as client:
             client.must("MSET", *range(200))
             client.must("SAVE")

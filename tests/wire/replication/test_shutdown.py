@@ -1,10 +1,7 @@
 """SHUTDOWN and SIGTERM wait for replicas that lag; redis-server 7 has to pass the same tests."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable, Iterator
-from typing import TypeAlias
 
 import pytest
 
@@ -19,7 +16,7 @@ pytestmark = pytest.mark.wire
 _FAILED = "ERR Errors trying to SHUTDOWN. Check logs."
 _SYNCED = "1 of 1 replicas are in sync when shutting down."
 
-Start: TypeAlias = Callable[..., tuple[Server, Server]]
+type Start = Callable[..., tuple[Server, Server]]
 
 
 @pytest.fixture(params=[Node, Redis])

@@ -1,7 +1,5 @@
 """TLS: on the port for clients and on the bus, with redis-cli and Python's own library at the other end."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import struct
@@ -70,7 +68,7 @@ def refuses(secure: Secure, context: ssl.SSLContext) -> bool:
     try:
         with secure.client(context) as client:
             client("PING")
-    except (ssl.SSLError, ConnectionError):
+    except ssl.SSLError, ConnectionError:
         return True
     return False
 
@@ -305,7 +303,7 @@ def test_without_its_files_a_node_does_not_start(authority: Authority, left_out:
 
 def test_admin_does_not_verify_more_strictly_than_redis_cli(monkeypatch: pytest.MonkeyPatch) -> None:
     strict = ssl.create_default_context()
-    strict.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13 on
+    strict.verify_flags |= ssl.VERIFY_X509_STRICT  # as in ssl.create_default_context
     monkeypatch.setattr(ssl, "create_default_context", lambda cafile: strict)
     context = tls_context(None, None, None)
     assert (context.verify_mode, context.verify_flags & ssl.VERIFY_X509_STRICT) == (ssl.CERT_REQUIRED, 0)

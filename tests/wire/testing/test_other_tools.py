@@ -1,7 +1,5 @@
 """No test sees another, whatever other tools its suite uses."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess
@@ -150,9 +148,11 @@ async def test_it(shardkv):
     assert "\n1 passed" in run(tmp_path, tests, "-p anyio", fixture)
 
 
-def test_the_runner_of_the_manual_gives_each_worker_of_django_its_own_engine(tmp_path):
+@pytest.mark.parametrize("method", ["fork", "forkserver"])
+def test_the_runner_of_the_manual_gives_each_worker_of_django_its_own_engine(tmp_path, method):
     [runner] = [code for code in blocks("docs/testing.md", "python") if "DiscoverRunner" in code]
-    (tmp_path / "runner.py").write_text(runner)
+    choice = f"import multiprocessing\nmultiprocessing.set_start_method({method!r}, force=True)\n"
+    (tmp_path / "runner.py").write_text(choice + runner)
     (tmp_path / "settings.py").write_text("""
 import shardkv
 TEST_RUNNER = "runner.Runner"
@@ -161,10 +161,11 @@ CACHE = {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": "redis://127.0.
 CACHES = {"default": CACHE}
 """)
     (tmp_path / "test_it.py").write_text("""
-import os
+import multiprocessing, os
 from django.core.cache import cache
 from django.test import SimpleTestCase
-cache.set("owner", "parent")
+if multiprocessing.current_process().name == "MainProcess":
+    cache.set("owner", "parent")
 
 class First(SimpleTestCase):
     def test_it(self):

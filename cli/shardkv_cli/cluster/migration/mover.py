@@ -1,13 +1,10 @@
 """Moves slots: atomically if both nodes support that, and otherwise key by key."""
 
-from __future__ import annotations
-
-from collections.abc import Awaitable, Callable, Sequence
-from contextlib import AsyncExitStack
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import replace
 from functools import partial
 from math import inf
-from typing import TypeVar
 
 import trio
 
@@ -24,8 +21,6 @@ from .atomic import groups, keys_by_slot, move_atomically, supports_atomic
 from .by_key import BATCH, MIGRATE_TIMEOUT_MS, announce_owner, migrate_keys, open_slot
 
 AGREE_SECONDS = 20.0
-
-T = TypeVar("T")
 
 
 class Unfinished(Resumable):
@@ -49,6 +44,21 @@ def require_writable(moves: Sequence[Move]) -> None:
             add = admin_command("add-node", "NEW_HOST:PORT", target.address, "--replica-of", target.address)
             advice = f". Wait until its replicas have synced, or run {add}" if target.lacks_replicas else ""
             raise Unchanged(f"{target.address} would refuse writes to its new slots: {target.write_refusal}{advice}")
+
+
+async def _databases_of(client: Client) -> list[int]:
+    """The databases in which a node has keys."""
+    return list(key_counts(parse_info(await client.text("INFO", "keyspace"))))
+
+
+@asynccontextmanager
+async def _selected(client: Client, database: int) -> AsyncIterator[None]:
+    """Select a database, and 0 again after a success. A cluster with only database 0 gets no SELECT."""
+    if database:
+        await client.ask("SELECT", database)
+    yield
+    if database:
+        await client.ask("SELECT", 0)
 
 
 class Mover:
@@ -110,7 +120,7 @@ class Mover:
         await self.await_agreement({move.slot: move.target.line.id for move in moves})
         progress.update(phase, len(moves), len(moves))
 
-    async def _again_if_closed(self, node: NodeReport, step: Callable[[], Awaitable[T]]) -> T:
+    async def _again_if_closed[T](self, node: NodeReport, step: Callable[[], Awaitable[T]]) -> T:
         """Run a step that can be repeated. With ``durability quorum``, a node that has got its first slots disconnects
         the clients that wait for it if a majority is slow to accept it. The migration goes on meanwhile."""
         try:
@@ -194,7 +204,9 @@ class Mover:
         """Move one slot, or finish moving it."""
         source, target = self.client(move.source), self.client(move.target)
         await open_slot(target, move.slot, "IMPORTING", move.source.line.id)
-        await open_slot(source, move.slot, "MIGRATING", move.target.line.id)
+        # A slot that has keys in other databases is opened only for a client that has selected one.
+        async with _selected(source, max(await _databases_of(source), default=0)):
+            await open_slot(source, move.slot, "MIGRATING", move.target.line.id)
         await self.move_keys(move.slot, move.source, move.target)
         await self.settle(move.slot, move.target, first=(target, source))
         self.moved += 1
@@ -202,14 +214,11 @@ class Mover:
     async def move_keys(self, slot: int, source: NodeReport, target: NodeReport, *, replace: bool = True) -> None:
         """Move the keys that a slot has at ``source``, of all databases. ``replace`` is as for ``migrate_keys``."""
         client = self.client(source)
-        for database in key_counts(parse_info(await client.text("INFO", "keyspace"))):
-            if database:
-                await client.ask("SELECT", database)
-            self.keys += await migrate_keys(
-                client, target.address, slot, database, self._access, self._batch, replace=replace
-            )
-            if database:
-                await client.ask("SELECT", 0)
+        for database in await _databases_of(client):
+            async with _selected(client, database):
+                self.keys += await migrate_keys(
+                    client, target.address, slot, database, self._access, self._batch, replace=replace
+                )
 
     async def settle(self, slot: int, owner: NodeReport, first: Sequence[Client] = ()) -> None:
         """Announce a slot's owner to all primaries, the new owner first."""

@@ -1,4 +1,5 @@
-# Holds replies until a quorum has their writes, and reads the acknowledgements that release them; part of rounds.pyx.
+# Holds replies until a quorum and the disk have their writes, and reads the acknowledgements of replicas; part of
+# rounds.pyx.
 
 cdef IntField HELD = int_field(Connection, b"held", b"int")
 cdef IntField HELD_BEFORE_INPUT = int_field(Connection, b"held_before_input", b"int")
@@ -35,12 +36,12 @@ cdef object replies_of_turn(Rounds rounds, Turn *turn, size_t sent):
 cdef bint hold_reply(
     Rounds rounds, PyObject *connection, list keys, const char *reply, size_t size, double now
 ) except -1:
-    """Hold a reply back if it must wait for replicas, and return whether it must. ``keys`` are the keys that the reply
+    """Hold a reply back if it must wait, and return whether it must. ``keys`` are the keys that the reply
     can reveal, or None for any."""
-    cdef long long offset = rounds.quorum.awaited_offset(<object>connection, keys, now)
-    if offset < 0:
+    if not rounds.quorum.must_wait(<object>connection, keys, now):
         return False
-    rounds.quorum.keep(<object>connection, reply[:size], offset, now)
+    cdef long long offset = rounds.quorum.offset
+    rounds.quorum.keep(<object>connection, reply[:size], offset, now, rounds.quorum.period)
     cdef long long ahead = offset - field_int(<PyObject *>rounds.quorum.acks, RELEASED)
     cdef bint is_too_far = ahead > AHEAD_ALWAYS_ALLOWED and ahead > unacknowledged_limit(rounds.sender.held, now)
     if field_int(connection, HELD) >= HELD_MOST or is_too_far:
@@ -72,7 +73,8 @@ cdef int send_due(Rounds rounds) except -1:
     cdef Py_ssize_t sent
     cdef tuple entry
     while (entry := rounds.quorum.next_due()) is not None:
-        count_wait(rounds, entry)
+        if <long long>entry[0] >= 0:
+            count_wait(rounds, entry)
         for connection, data in <list>entry[2]:
             field_add(<PyObject *>connection, HELD, -len(data))
             sent = send_held(rounds, <PyObject *>connection, data)

@@ -70,6 +70,9 @@ cdef int acknowledge(Rounds rounds, object offset, object fsynced) except -1:
         rounds.fast_path.called_python = True
         rounds.replication.acknowledge(offset)
         return 0
+    if field_bool(<PyObject *>rounds.quorum.synced, AWAITS_SYNC):
+        rounds.replication.acknowledge(offset)
+        return 0
     cdef char[128] text
     cdef char *end = write_text(text, b"*3\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n")
     end = write_bulk_number(end, offset)

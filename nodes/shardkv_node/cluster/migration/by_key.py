@@ -4,8 +4,6 @@ On an idle connection the command sends its requests directly, so the target wor
 (``by_key_connections.py``). Connecting, authenticating and switching databases run in a task.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -16,6 +14,7 @@ import trio
 from hiredis import ReplyError
 
 from shardkv.commands.keys.migrate import MigrateBatch, Outcome
+from shardkv.utf8 import to_text
 
 from ...process.tasks import start_task, vital_section
 from ..dialling import dial
@@ -139,8 +138,8 @@ class MigrateSender:
     async def _dial(self, batch: MigrateBatch) -> Route | Outcome:
         try:
             with trio.fail_after(batch.timeout):
-                stream = await dial(None, batch.host.decode("utf-8", "surrogateescape"), batch.port)
-        except (gaierror, trio.TooSlowError):
+                stream = await dial(None, to_text(batch.host), batch.port)
+        except gaierror, trio.TooSlowError:
             return Outcome(fault="connecting to the client")
         except OSError:
             return Outcome(fault="writing to target instance")

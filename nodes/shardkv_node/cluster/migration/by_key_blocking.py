@@ -3,8 +3,6 @@
 Transactions and scripts must be atomic. Redis blocks for every MIGRATE; here other calls use ``migrate``.
 """
 
-from __future__ import annotations
-
 import socket
 import ssl
 from collections.abc import Sequence
@@ -14,6 +12,7 @@ from typing import Any
 from hiredis import ProtocolError, Reader, ReplyError
 
 from shardkv.commands.keys.migrate import MigrateBatch, Outcome
+from shardkv.utf8 import to_text
 
 from ...clients.tls import Tls, clear_openssl_errors
 from ...process.resolver import resolver
@@ -25,7 +24,7 @@ def carry_now(batch: MigrateBatch, tls: Tls | None) -> Outcome:
     """Send a batch and wait for the replies. The batch's timeout applies to each step."""
     try:
         connection = _connect(batch)
-    except (socket.gaierror, TimeoutError):
+    except socket.gaierror, TimeoutError:
         return Outcome(fault="connecting to the client")
     except OSError:
         return Outcome(fault="writing to target instance")
@@ -34,14 +33,14 @@ def carry_now(batch: MigrateBatch, tls: Tls | None) -> Outcome:
             if tls is not None:
                 connection = tls.wrapped(connection)
             return _exchange(connection, batch)
-        except (OSError, ProtocolError, ssl.SSLError):
+        except OSError, ProtocolError, ssl.SSLError:
             if tls is not None:
                 clear_openssl_errors()
             return Outcome(fault="reading from target instance")
 
 
 def _connect(batch: MigrateBatch) -> socket.socket:
-    *others, last = resolver.look_up_blocking(batch.host.decode("utf-8", "surrogateescape"), batch.timeout)
+    *others, last = resolver.look_up_blocking(to_text(batch.host), batch.timeout)
     for address in others:
         with suppress(OSError):
             return socket.create_connection((address, batch.port), batch.timeout)

@@ -5,14 +5,12 @@ replies. A task per batch would cost more than the batch. TLS connections are ca
 tasks of ``migrate``.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 
 import trio
 from hiredis import ProtocolError, Reader, ReplyError, pack_command
@@ -31,8 +29,8 @@ if TYPE_CHECKING:
 KEPT_MAX: Final = 64
 KEPT_SECONDS: Final = 10.0
 
-Done: TypeAlias = Callable[[Outcome], None]
-Target: TypeAlias = tuple[bytes, int]
+type Done = Callable[[Outcome], None]
+type Target = tuple[bytes, int]
 
 
 @dataclass(slots=True, eq=False)

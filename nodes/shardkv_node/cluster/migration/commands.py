@@ -1,14 +1,12 @@
 """What the commands for atomic slot migration call in a node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from shardkv.cluster.migration.tasks import MigrationTask, Trimming
+from shardkv.engine.cluster.migration.job import SlotJob
 from shardkv.state.session import Session
 
 from .import_tasks import SlotImports
-from .job import SlotJob
 from .jobs import SlotJobs
 
 

@@ -3,8 +3,6 @@
 Each attempt is an ordinary migration (``jobs.py``) whose name is the task's ID.
 """
 
-from __future__ import annotations
-
 import secrets
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
@@ -12,12 +10,11 @@ from typing import TYPE_CHECKING, Final
 import trio
 
 from shardkv.cluster.migration.tasks import NO_ROOM, MigrationTask, source_of
-from shardkv.cluster.topology.nodes import ranges_of
+from shardkv.engine.cluster.migration.job import JobFault, SlotJob, ranges_word, silence_limit
 from shardkv.errors import ReplyError
 
 from ...process import clock
 from ...process.tasks import start_task
-from .job import JobFault, SlotJob, ranges_word, silence_limit
 from .jobs import SlotJobs
 from .link import connect
 
@@ -147,11 +144,4 @@ class SlotImports:
     async def _ask_source(self, task: MigrationTask) -> None:
         me = task.dest.encode()
         async with connect(self._node, task.source, task.id, "source", self._jobs.log) as source:
-            try:
-                await source.ask([b"CLUSTER", b"SYNCSLOTS", b"EXPORT", task.id.encode(), me, ranges_word(task.slots)])
-            except JobFault as fault:
-                if "no slots are being imported" not in str(fault):
-                    raise
-                # Versions before 0.1.0 (06737c1) lack EXPORT, and name the migration themselves.
-                ends = [b"%d" % end for both in ranges_of(task.slots) for end in both]
-                await source.ask([b"CLUSTER", b"MIGRATESLOTS", b"SLOTSRANGE", *ends, b"NODE", me])
+            await source.ask([b"CLUSTER", b"SYNCSLOTS", b"EXPORT", task.id.encode(), me, ranges_word(task.slots)])

@@ -1,13 +1,13 @@
 """Starts, lists and cancels a node's atomic slot migrations. ``source.py`` and ``target.py`` run them."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 import trio
 
+from shardkv.engine.cluster.migration.export import TOO_FAST
+from shardkv.engine.cluster.migration.job import SlotJob
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
@@ -15,8 +15,7 @@ from shardkv.state.session import Session
 
 from ...process import clock
 from ...process.tasks import start_task
-from .job import SlotJob as SlotJob
-from .source import TOO_FAST, Export
+from .source import ExportDriver, NodeSource
 from .target import Imports
 
 if TYPE_CHECKING:
@@ -31,10 +30,10 @@ class SlotJobs:
         self._engine = engine
         self.log = log
         self.jobs: list[SlotJob] = []  #: the newest first
-        self._prevents_pause = False
+        self._source = NodeSource(node, engine)
         self._imports = Imports(node, engine, self._update_node)
-        self._exports: list[Export] = []  #: those that are running
-        self._orders, self._ordered = trio.open_memory_channel[Export](1 << 14)
+        self._exports: list[ExportDriver] = []  #: those that are running
+        self._orders, self._ordered = trio.open_memory_channel[ExportDriver](1 << 14)
         engine.keys.on_replaced = self._fail_all
 
     async def run(self) -> None:
@@ -43,7 +42,7 @@ class SlotJobs:
             async for export in self._ordered:
                 start_task(nursery, "Exporting slots", self._run_export, export, vital=True)
 
-    async def _run_export(self, export: Export) -> None:
+    async def _run_export(self, export: ExportDriver) -> None:
         await export.run()
         self._exports.remove(export)
         self._update_node()
@@ -60,8 +59,7 @@ class SlotJobs:
             export.check_link()
 
     def _new_job(self, operation: str, slots: int, source: str, target: str, state: str, name: str) -> SlotJob:
-        now = clock.unix_ms() // 1000
-        return SlotJob(name or secrets.token_hex(20), operation, slots, source, target, now, state, self.log, now, now)
+        return SlotJob(name or secrets.token_hex(20), operation, slots, source, target, state, self.log, clock)
 
     def _add(self, job: SlotJob) -> None:
         self.jobs.insert(0, job)
@@ -106,13 +104,13 @@ class SlotJobs:
                 raise ReplyError("ERR I am already migrating slots in one of these ranges.")
         for slots, target in groups:
             job = self._new_job("EXPORT", slots, view.myself, target, "connecting", name)
-            self._exports.append(Export(self._node, self._engine, job, lambda: self._prevents_pause))
+            self._exports.append(ExportDriver(self._node, self._source, job))
             self._orders.send_nowait(self._exports[-1])
             self._add(job)
 
     def prevent_pause(self, on: bool) -> None:
         """Hold migrations after their snapshot, or let them finish."""
-        self._prevents_pause = on
+        self._source.is_held = on
 
     def named(self, name: str) -> SlotJob | None:
         """The latest migration of this name."""
@@ -124,7 +122,7 @@ class SlotJobs:
         if job is None or job.over or job.is_granted:
             return False
         job.enter("cancelled", "Cancelled by the operator")
-        job.scope.cancel()
+        job.interrupt()
         return True
 
     def cancel(self) -> bool:

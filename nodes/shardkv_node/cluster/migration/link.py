@@ -1,27 +1,24 @@
 """The connection between the two sides of an atomic slot migration. Its users limit how long they wait."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from typing import TYPE_CHECKING, Any, Final
 
 import trio
 from hiredis import Reader
 from hiredis import ReplyError as PeerError
 
+from shardkv.engine.cluster.migration.export import AHEAD, ErrorReply
+from shardkv.engine.cluster.migration.job import JobFault
 from shardkv.resp.request_bytes import pack_request
 
 from ..peer_replies import read_reply
-from .job import JobFault
 
 if TYPE_CHECKING:
     from ...clients.tls import Stream
     from .host import MigrationHost
 
-#: Requests that may be unanswered while the next is made.
-AHEAD: Final = 16
 #: A large request is sent in pieces of this size, each of which counts as progress.
 _PIECE_BYTES: Final = 1024 * 1024
 
@@ -42,14 +39,15 @@ async def connect(
         link = MigrationLink(stream, role)
         for words in dialler.login(node):
             await link.ask(list(words))
-        await link.accepts([b"CLIENT", b"CAPA", b"cluster"])  # a node may connect beyond maxclients
+        with suppress(ErrorReply):
+            await link.ask([b"CLIENT", b"CAPA", b"cluster"])  # a node may connect beyond maxclients
         yield link
     finally:
         await trio.aclose_forcefully(stream)  # the goodbye of TLS could wait for a dead connection
 
 
 class MigrationLink:
-    """Sends requests in order. Its methods raise JobFault for an error reply, perhaps to an earlier request, and
+    """Sends requests in order. Its methods raise ErrorReply for an error reply, perhaps to an earlier request, and
     OSError or trio's errors for a broken connection."""
 
     def __init__(self, stream: Stream, role: str) -> None:
@@ -57,30 +55,19 @@ class MigrationLink:
         self._stream = stream
         self._reader = Reader(replyError=PeerError)
         self.unanswered: deque[int] = deque()  #: the size of each request
-        self.last_reply: Any = None
+        self._last_reply: Any = None
         self.progress = 0  #: grows with every piece that is sent, and with every reply
-
-    async def require_modules(self, names: list[str]) -> None:
-        """Raise JobFault unless the target has loaded these modules. HELLO lists them and needs no permission."""
-        await self.ask([b"HELLO"])
-        hello = self.last_reply
-        loaded = {module[1] for module in hello[hello.index(b"modules") + 1]}
-        if missing := [name for name in names if name.encode() not in loaded]:
-            raise JobFault(f"The target has not loaded the module(s) {', '.join(missing)} (see --loadmodule)")
-
-    async def accepts(self, words: list[bytes]) -> bool:
-        """Whether a request gets a reply other than an error."""
-        await self.settle()
-        try:
-            await self.ask(words)
-        except JobFault:
-            return False
-        return True
 
     async def ask(self, words: list[bytes]) -> None:
         """Send a request and wait until all are answered."""
         await self.send(words)
         await self.settle()
+
+    async def replies_to(self, requests: list[list[bytes]]) -> list[Any]:
+        """Send a few small requests together, and return their replies, which may be errors."""
+        await self.settle()
+        await self._stream.send_all(b"".join(pack_request(tuple(words)) for words in requests))
+        return [await read_reply(self._stream, self._reader, self._role) for _ in requests]
 
     async def send(self, *requests: list[bytes]) -> None:
         """Send requests, and wait until few are unanswered: the target works while this node reads on."""
@@ -93,15 +80,16 @@ class MigrationLink:
         while len(self.unanswered) > AHEAD:
             await self._read_answer()
 
-    async def settle(self) -> None:
-        """Wait until all is answered."""
+    async def settle(self) -> Any:
+        """Wait until all is answered, and return the last reply."""
         while self.unanswered:
             await self._read_answer()
+        return self._last_reply
 
     async def _read_answer(self) -> None:
         reply = await read_reply(self._stream, self._reader, self._role)
         self.unanswered.popleft()
         self.progress += 1
-        self.last_reply = reply
+        self._last_reply = reply
         if isinstance(reply, PeerError):
-            raise JobFault(f"The {self._role} answered: {reply}")
+            raise ErrorReply(self._role, str(reply))

@@ -4,19 +4,16 @@ The keys stay hidden until the target takes their slots, and it deletes them if 
 replaces either side deletes the keys that stayed with the other.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from shardkv.cluster.migration.tasks import is_serving
 from shardkv.cluster.orders import TakeSlots
 from shardkv.cluster.topology.nodes import slots_of
+from shardkv.engine.cluster.migration.job import SlotJob, silence_limit
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.state.session import Session
-
-from .job import SlotJob, silence_limit
 
 if TYPE_CHECKING:
     from .host import MigrationHost

@@ -8,8 +8,6 @@ A plan may stand for several requests of a pipeline, so an error for one of its 
 straight to the client.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
@@ -63,6 +61,10 @@ class _Job:
     waits_at: Link | None = None  #: its own connection
     nothing: bytes = b""  #: while it is blocked on this node: the reply if it is unblocked
     unblocked: bytes = b""  #: the option of CLIENT UNBLOCK, once it has got one
+
+    def sender_of(self, place: int) -> Session:
+        """Return the client, which is the same for all requests."""
+        return self.session
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
@@ -121,11 +123,14 @@ class RequestForwarder:
         database: int,
         requests: list[bytes],
         repeatable: bool,
+        sender_of: Callable[[int], Session],
         returned: Callable[[list[bytes], bool], list[Session]],
     ) -> None:
         """See ``ForwarderPort``."""
         link = self.pool.shared(node, LinkProtocol(resp3, database))
-        link.give_encoded(Delivery(_ENCODED[repeatable], partial(self._returned_encoded, returned)), requests)
+        link.give_encoded(
+            Delivery(_ENCODED[repeatable], partial(self._returned_encoded, returned), sender_of), requests
+        )
         link.used = trio.current_time()
         link.flush()
 
@@ -146,8 +151,7 @@ class RequestForwarder:
         """Clear a client's WATCH state on a node."""
         link = self.pool.kept(session, node)
         if link is not None:
-            link.give(Delivery(RemoteRequest(((b"UNWATCH",),), repeatable=True), _ignore))
-            link.flush()
+            link.tell((b"UNWATCH",))
 
     def remembers(self, session: Session, node: NodeId) -> int:
         """The ID of a client's dedicated connection to a node, or 0 if it is closed."""
@@ -173,9 +177,7 @@ class RequestForwarder:
             return
         if (its_own := job.waits_at) is not None and its_own.client_id:
             words = (b"CLIENT", b"UNBLOCK", its_own.client_id, job.unblocked)
-            link = self.pool.shared(its_own.node, its_own.protocol)
-            link.give(Delivery(RemoteRequest((words,), repeatable=True), _ignore))
-            link.flush()
+            self.pool.shared(its_own.node, its_own.protocol).tell(words)
         self._wait(job, partial(self._unblock, job), 0)
 
     # ---- plans
@@ -203,7 +205,7 @@ class RequestForwarder:
         job.replies = [b""] * len(step)
         job.open = len(step)
         for place, remote in enumerate(step):
-            self._send(_PendingRequest(remote, self._returned, job=job, place=place))
+            self._send(_PendingRequest(remote, self._returned, job.sender_of, job=job, place=place))
 
     def _pause(self, job: _Job, pause: Pause) -> None:
         if job.alone:
@@ -388,7 +390,3 @@ def connection_refused(reply: bytes) -> bytes:
     if reply.startswith(b"-ERR max number of clients"):
         return b"-ERR cluster-proxy: another node accepts no more connections: " + reply[1:]
     return b"-ERR cluster-proxy: another node rejected this node's masteruser and masterauth: " + reply[1:]
-
-
-def _ignore(delivery: Delivery, replies: list[bytes] | None) -> None:
-    """Discard the replies."""

@@ -4,8 +4,6 @@ The reactor polls them like clients, so requests and replies are forwarded in th
 clients share one pipelined connection per node; a blocking client gets its own.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -15,12 +13,14 @@ import trio
 from hiredis import pack_command
 
 from shardkv.cluster.proxy.remote_requests import RemoteRequest
+from shardkv.observation.slow_log_senders import CAPABILITY, SlowNotice
 from shardkv.resp.reply_cutter import NotAReply, ReplyCutter
 
 from ...platforms import seconds_unanswered
 
 if TYPE_CHECKING:
     from shardkv.cluster.topology.nodes import Node, NodeId
+    from shardkv.state.session import Session
 
     from ...clients.polled import Polled
     from ...clients.reactor import Reactor
@@ -41,10 +41,12 @@ class Delivery:
 
     remote: RemoteRequest
     returned: Callable[[Delivery, list[bytes] | None], None]
+    sender_of: Callable[[int], Session] | None = None  #: the client of each of its requests, by index
     asking: bool = False
+    requests: Sequence[bytes] = ()  #: as they are sent
+    noticed: int = 0  #: the index after the last one that the peer has reported as slow
     replies: list[bytes] = field(default_factory=list)
     start: int = 0  #: its offset in the connection's output
-    expected: int = 0  #: the number of its replies
     left: bool = False
     refused_for: bytes = b""  #: why the peer refused the connection
     to: NodeId = ""
@@ -63,6 +65,8 @@ class Link:
 
     def __init__(self, node: Node, protocol: LinkProtocol, reactor: Reactor, *, shared: bool = False) -> None:
         self.pushed: Callable[[bytes], None] = lambda push: None
+        #: called when the peer has logged a client's request as slow, with this link, the entry's ID and the client
+        self.logged: Callable[[Link, int, Session], None] = lambda link, entry, client: None
         self.ended: Callable[[], None] = lambda: None  #: called when it closes
         self._shared = shared
         self.node = node
@@ -111,10 +115,15 @@ class Link:
     def give_encoded(self, delivery: Delivery, requests: list[bytes]) -> None:
         """``give`` with the bytes of its requests."""
         packed = b"".join(requests)
-        delivery.start, delivery.expected = self._given, len(requests)
+        delivery.start, delivery.requests, delivery.noticed = self._given, requests, 0
         self._given += len(packed)
         self._unsent += packed
         self._awaited.append(delivery)
+
+    def tell(self, words: Sequence[bytes]) -> None:
+        """Send a request whose reply does not matter."""
+        self.give(Delivery(RemoteRequest((words,), repeatable=True), lambda delivery, replies: None))
+        self.flush()
 
     def flush(self) -> None:
         """Send as much as the socket accepts."""
@@ -157,7 +166,7 @@ class Link:
         awaited = self._awaited
         for reply in replies:
             if reply[0] == _PUSH:
-                self.pushed(reply)
+                self._take_push(reply)
             elif self._greetings:
                 self._greeted(reply)
             elif not awaited:
@@ -165,9 +174,27 @@ class Link:
             else:
                 delivery = awaited[0]
                 delivery.replies.append(reply)
-                if len(delivery.replies) == delivery.expected:
+                if len(delivery.replies) == len(delivery.requests):
                     awaited.popleft()
                     delivery.returned(delivery, delivery.replies[delivery.asking :])
+
+    def _take_push(self, push: bytes) -> None:
+        notice = SlowNotice.parse(push)
+        if notice is None:
+            self.pushed(push)
+        elif (client := self._sender_of(notice)) is not None:
+            self.logged(self, notice.entry, client)
+
+    def _sender_of(self, notice: SlowNotice) -> Session | None:
+        """Return the client of the awaited request that the peer has reported as slow, if there is one."""
+        for delivery in self._awaited:
+            # One client's requests may be a transaction, whose commands are answered with QUEUED before they run.
+            answered = 0 if delivery.remote.requests else len(delivery.replies)
+            for place in range(max(delivery.noticed, answered), len(delivery.requests)):
+                if delivery.sender_of is not None and notice.is_about(delivery.requests[place]):
+                    delivery.noticed = place + 1
+                    return delivery.sender_of(place)
+        return None
 
     def _greeted(self, reply: bytes) -> None:
         self._greetings -= 1
@@ -187,7 +214,7 @@ class Link:
         try:
             with trio.fail_after(GREETING_SECONDS):
                 sock = await dialler.polled(self.node)
-        except (OSError, trio.TooSlowError):
+        except OSError, trio.TooSlowError:
             self.close()
             return
         if self.closed:
@@ -219,10 +246,10 @@ class Link:
             words.append([b"HELLO", b"3"])
         if self.protocol.database:
             words.append([b"SELECT", b"%d" % self.protocol.database])
-        # This keeps the peer from proxying our requests in turn.
+        abilities = [*[b"shared-link", b"unlimited"] * self._shared, *[CAPABILITY] * (not self.protocol.purpose)]
         return [
             *words,
-            [b"CLIENT", b"CAPA", b"cluster", *[b"shared-link", b"unlimited"] * self._shared],
+            [b"CLIENT", b"CAPA", b"cluster", *abilities],  # This keeps the peer from proxying our requests in turn.
             [b"CLIENT", b"SETNAME", b"cluster-proxy"],
             [b"CLIENT", b"ID"],
         ]

@@ -1,11 +1,9 @@
 """The connection pool of ``cluster-proxy``. Per node it has a shared connection for each protocol and database, and a
 dedicated one for each client that blocks or watches keys there."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 import trio
 
@@ -27,7 +25,6 @@ if TYPE_CHECKING:
 LOOK_SECONDS: Final = 0.2
 #: Connections are closed after this many idle seconds.
 IDLE_SECONDS_MAX: Final = 60.0
-_Key = TypeVar("_Key")
 
 
 class Pool:
@@ -82,11 +79,16 @@ class Pool:
 
     def _new(self, node: Node, protocol: LinkProtocol, *, shared: bool) -> Link:
         link = Link(node, protocol, self._reactor, shared=shared)
+        link.logged = self._name_sender
         self._dialling += 1
         self._reactor.keep_yielding("proxy", True)
         finish = partial(self._finish_dialling, link)
         start_task(self._nursery, "Opening a proxy connection", link.open, self._dialler, afterwards=finish)
         return link
+
+    def _name_sender(self, link: Link, entry: int, client: Session) -> None:
+        """Tell a node whose request it has logged as slow. A client's own connection may be blocked meanwhile."""
+        self.shared(link.node, link.protocol).tell((b"_SENDER", b"%d" % entry, client.address.encode(), client.name))
 
     def _finish_dialling(self, link: Link) -> None:
         self._dialling -= 1
@@ -107,7 +109,7 @@ class Pool:
             self._private = {session: links for session, links in self._private.items() if links}
             self._reactor.flush_woken()
 
-    def _close_unneeded(self, links: dict[_Key, Link], *, stay: bool) -> None:
+    def _close_unneeded[Key](self, links: dict[Key, Link], *, stay: bool) -> None:
         """Close idle and dead connections, and those to nodes that are gone or have moved."""
         nodes, now = self._views().nodes, trio.current_time()
         for key, link in list(links.items()):

@@ -57,12 +57,14 @@ class ClusterView {
     this.picture.addEventListener("pointerleave", () => this.pick(null));
   }
 
-  draw(report) {
+  /** info: that of this node, which alone knows whether it is ready. */
+  draw(report, info) {
     for (const id of ["cluster", "migrations-section"]) byId(id).hidden = !report;
     if (!report) return;
     this.shards = shardsOf(report.nodes, this.colours);
     const names = new Map(report.nodes.map((node) => [node.id, addressOf(node)]));
-    this.summary(report);
+    const isReady = !info.shardkv_not_ready;
+    this.summary(report, isReady);
     this.picture.replaceChildren(
       ...this.shards.map((shard) => drawing("path", { class: shard.broken ? "broken" : shard.colour, d: outline(shard.primary.slots) })),
       ...report.migrations.filter(isGoingOn).map((job) => drawing("path", { class: "moving", d: outline(job.slots) })),
@@ -70,25 +72,26 @@ class ClusterView {
     this.mark(); // what is under the pointer stays picked
     this.picture.setAttribute("aria-label", "Which shard serves which slots; the table below has the same data");
     fill(byId("shards"), [["Primary"], ["State"], ["Slots", "number"], ["Keys", "number"], ["Replicas", "breaks"], ["Ranges", "breaks minor"]],
-      this.shards.map((shard) => this.row(shard, report.myself)));
+      this.shards.map((shard) => this.row(shard, report.myself, isReady)));
     [...byId("shards").querySelectorAll("tbody tr")].forEach((row, place) => {
-      row.addEventListener("pointerenter", () => this.pick(place));
-      row.addEventListener("pointerleave", () => this.pick(null));
+      row.onpointerenter = () => this.pick(place);
+      row.onpointerleave = () => this.pick(null);
     });
     migrations(report, names);
   }
 
-  summary(report) {
-    const served = this.shards.reduce((sum, shard) => sum + (shard.primary.flags.includes("fail") ? 0 : slotsIn(shard.primary.slots)), 0);
+  summary(report, isReady) {
+    const covered = this.shards.reduce((sum, shard) => sum + (shard.primary.flags.includes("fail") ? 0 : slotsIn(shard.primary.slots)), 0);
     const faults = report.nodes.filter(faultOf).map((node) => `${addressOf(node)} ${faultOf(node)}`);
-    const missing = served < SLOTS ? element("span", { class: "bad" }, `${count(SLOTS - served, "slot")} not covered`) : "all slots served";
+    if (!isReady) faults.unshift("This node is not ready");
+    const missing = covered < SLOTS ? element("span", { class: "bad" }, `${count(SLOTS - covered, "slot")} not covered`) : "all slots covered";
     byId("cluster-summary").replaceChildren(
       `${count(this.shards.filter((shard) => shard.primary.slots.length).length, "shard")}, ${count(report.nodes.length, "node")}, `, missing,
       ...(faults.length ? [". ", element("span", { class: "bad" }, faults.join(", "))] : []),
     );
   }
 
-  row(shard, myself) {
+  row(shard, myself, isReady) {
     const named = (node) => {
       const fault = faultOf(node);
       return [
@@ -100,10 +103,11 @@ class ClusterView {
       ].filter(Boolean);
     };
     const { primary, replicas } = shard, fault = faultOf(primary);
+    const state = primary.id === myself ? [isReady ? "good" : "bad", isReady ? "ready" : "not ready"] : [fault ? "bad" : "soft", fault || "reachable"];
     const others = replicas.flatMap((node, place) => [...(place ? [", "] : []), ...named(node)]);
     return [
       element("span", {}, element("span", { class: `swatch ${shard.broken ? "broken" : shard.colour}` }), ...named(primary).filter((part) => part.className !== "bad")),
-      element("span", { class: fault ? "bad" : "good" }, fault || "ok"),
+      element("span", { class: state[0] }, state[1]),
       whole(slotsIn(primary.slots)),
       shard.broken ? "–" : whole(primary.keys),
       element("span", {}, ...(others.length ? others : [element("span", { class: "soft" }, "none")])),

@@ -3,6 +3,8 @@
 
 /** The window for command statistics, in seconds. */
 const COMMANDS_SECONDS = 30, COMMANDS_SHOWN = 12;
+/** A replica acknowledges each second. After so many seconds without that, it is shown as silent. */
+const SILENT_SECONDS = 3;
 
 function showFacts(report, cluster) {
   const { info } = report;
@@ -10,13 +12,15 @@ function showFacts(report, cluster) {
   const name = me?.ip ? addressOf(me) : `${location.hostname}:${info.tcp_port}`;
   byId("name").textContent = name;
   document.title = `${name} – shardkv`;
-  const state = cluster && element("li", { class: cluster.state === "ok" ? "good" : "bad" }, `cluster ${cluster.state}`);
-  byId("facts").replaceChildren(...[
+  const reason = info.shardkv_not_ready;
+  say("not-ready", reason && `This node is not ready (${info.shardkv_phase}): ${reason}.`);
+  say("losses", report.losses);
+  byId("facts").replaceChildren(
     element("li", {}, info.role === "slave" ? "replica" : "primary"),
-    state,
+    element("li", { id: "state", class: reason ? "bad" : "good" }, reason ? "not ready" : "ready"),
     element("li", {}, `up ${duration(info.uptime_in_seconds)}`),
     element("li", { title: `compatible with Redis ${info.redis_version}` }, `shardkv ${info.shardkv_version}`),
-  ].filter(Boolean));
+  );
 }
 
 function showNumbers(report, sample) {
@@ -39,6 +43,11 @@ function showNumbers(report, sample) {
 /** ip=…,port=…,state=…,offset=…,lag=… as an object. */
 const fieldsOf = (text) => Object.fromEntries(text.split(",").map((pair) => pair.split(/=(.*)/s, 2)));
 
+function stateOf(replica) {
+  if (replica.state !== "online") return replica.state.replaceAll("_", " ");
+  return replica.lag >= SILENT_SECONDS ? element("span", { class: "bad" }, "silent") : element("span", { class: "good" }, "online");
+}
+
 function showReplication({ info }) {
   const replicas = Object.keys(info).filter((name) => /^slave\d+$/.test(name)).map((name) => fieldsOf(info[name]));
   const summary = byId("replication-summary");
@@ -53,7 +62,7 @@ function showReplication({ info }) {
   }
   fill(byId("replicas"), [["Replica"], ["State"], ["Lag", "number"], ["Last ack", "number"]], replicas.map((replica) => [
     element("span", { class: "code" }, `${replica.ip}:${replica.port}`),
-    element("span", { class: replica.state === "online" ? "good" : null }, replica.state.replaceAll("_", " ")),
+    stateOf(replica),
     bytes(Math.max(0, info.master_repl_offset - replica.offset)),
     `${duration(Number(replica.lag))} ago`,
   ]));

@@ -13,32 +13,38 @@ const charts = new Charts(byId("charts"), [
 const quorumChart = new Chart("Wait for the quorum", [["quorum_p50_us", "p50"], ["quorum_longest_us", "longest"]], microseconds, logarithmic);
 const clusterView = new ClusterView();
 const commands = new Commands();
-const known = { run: null, next: 0, cluster: null, clusterAt: -Infinity, slow: -1, entries: [], refused: new Set() };
+const known = { run: null, next: 0, cluster: null, clusterAt: -Infinity, slow: -1, entries: [], refused: new Map(), answeredAt: null };
+/** A proxy may serve the page under a path. */
+const HOME = location.origin + location.pathname.replace(/\/?$/, "/");
 let timer = 0, asking = false, paused = false;
+
+class Refusal extends Error {}
 
 /** A document of the node; null if this user may not see it. Throws when there is no answer. */
 async function ask(path) {
   const name = path.split("?")[0];
-  if (known.refused.has(name)) return null;
-  const answer = await fetch(path, { cache: "no-store", signal: AbortSignal.timeout(PATIENCE_MS) });
+  if (known.refused.has(name) && name !== "node.json") return null;
+  const answer = await fetch(HOME + path, { cache: "no-store", signal: AbortSignal.timeout(PATIENCE_MS) });
   if (answer.status === 403) {
-    known.refused.add(name);
+    known.refused.set(name, (await answer.text()).trim());
     return null;
   }
-  if (!answer.ok) throw new Error((await answer.text()).trim());
+  // A proxy answers in the place of a node that is gone.
+  if (answer.status >= 502) throw new Error(answer.statusText);
+  if (!answer.ok) throw new Refusal((await answer.text()).trim());
   return answer.json();
 }
 
 /** The samples that are new; all of them after a restart of the node. */
 async function news() {
-  let report = await ask(`/node.json?after=${known.next}`);
+  let report = await ask(`node.json?after=${known.next}`);
   if (report && report.info.run_id !== known.run) {
-    if (known.next) report = await ask("/node.json");
+    if (known.next) report = await ask("node.json");
     Object.assign(known, { run: report.info.run_id, slow: -1, clusterAt: -Infinity });
     charts.samples = [];
     commands.before = [];
   }
-  if (!report) throw new Error("This user may not run INFO.");
+  if (!report) throw new Refusal(known.refused.get("node.json"));
   const samples = report.samples.map((row) => Object.fromEntries(report.columns.map((column, place) => [column, row[place]])));
   charts.samples = [...charts.samples, ...samples].slice(-report.kept);
   if (!charts.charts.includes(quorumChart) && samples.some((sample) => sample.quorum_p50_us !== null)) charts.add(quorumChart);
@@ -53,19 +59,20 @@ async function poll() {
   asking = true;
   try {
     const report = await news();
+    known.answeredAt = Date.now() / 1000;
     if (performance.now() - known.clusterAt >= CLUSTER_MS) {
-      known.cluster = await ask("/cluster.json");
+      known.cluster = await ask("cluster.json");
       known.clusterAt = performance.now();
-      clusterView.draw(known.cluster);
     }
     if (report.slow_commands !== known.slow) {
-      known.entries = (await ask("/slow.json")) || [];
+      known.entries = (await ask("slow.json")) || [];
       known.slow = report.slow_commands;
     }
     draw(report);
     trouble("");
   } catch (error) {
-    trouble(`No answer since ${trouble.since || clock(Date.now() / 1000)}: ${error.message}`);
+    const shown = known.answeredAt ? `No answer since ${moment(known.answeredAt)}. The whole page shows that moment.` : "No answer.";
+    trouble(error instanceof Refusal ? `${shown} ${error.message}` : shown);
   }
   asking = false;
   timer = setTimeout(poll, POLL_MS);
@@ -73,19 +80,24 @@ async function poll() {
 
 function draw(report) {
   showFacts(report, known.cluster);
+  clusterView.draw(known.cluster, report.info);
   showNumbers(report, charts.samples.at(-1));
   charts.draw();
   showReplication(report);
   showDisk(report);
   commands.draw(report);
-  showSlow(report, known.entries);
-  if (known.refused.has("/slow.json")) byId("slow-summary").textContent = "This user may not run SLOWLOG GET";
+  const selection = getSelection();
+  if (selection.isCollapsed || !byId("slow").contains(selection.anchorNode)) showSlow(report, known.entries);
+  // A script stops the node's samples, and its news of the cluster.
+  document.body.classList.toggle("busy", report.info.shardkv_not_ready_code === "busy-script");
+  if (known.refused.has("slow.json")) say("slow-summary", known.refused.get("slow.json"));
+  say("cluster-denied", (report.info.redis_mode === "cluster" && known.refused.get("cluster.json")) || "");
 }
 
 /** Reports an error once. The data shown meanwhile is stale. */
 function trouble(text) {
-  trouble.since = text ? trouble.since || clock(Date.now() / 1000) : null;
-  if (byId("trouble").textContent !== text) byId("trouble").textContent = text;
+  say("trouble", text);
+  if (text) byId("state")?.replaceWith(element("li", { id: "state" }, "state unknown"));
   document.body.classList.toggle("stale", Boolean(text));
 }
 

@@ -64,6 +64,11 @@ function moment(unix) {
 
 const count = (number, what) => `${whole(number)} ${what}${number === 1 ? "" : "s"}`;
 
+/** Leaves a text alone that has not changed, so that a screen reader does not repeat it. */
+function say(id, text) {
+  if (byId(id).textContent !== text) byId(id).textContent = text;
+}
+
 /** Fills a table: columns are [heading, class], cells texts or elements. Nothing at all without rows. */
 function fill(table, columns, rows) {
   if (!rows.length) return table.replaceChildren();

@@ -1,17 +1,12 @@
 """Stores the batches of keys that the source of an atomic slot migration sends (CLUSTER SYNCSLOTS LOAD)."""
 
-from __future__ import annotations
-
 from ....cluster.topology.nodes import bitmap_of
 from ....errors import ReplyError
-from ....keyspace.extended_values import is_extended
 from ....keyspace.slots import key_slot
-from ....persist.rdb.codecs import ENCODERS
 from ....persist.rdb.faults import RdbFault
 from ....persist.rdb.key_batches import KeyBatch, load_keys, store_small_keys
 from ....persist.rdb.payload import dump
 from ....state.context import Context
-from ....state.upgrades import RELEASED_MODULE, require_current_replicas, require_replicas_for
 
 
 def store_batches(ctx: Context, payloads: list[bytes], slots: int) -> None:
@@ -22,7 +17,7 @@ def store_batches(ctx: Context, payloads: list[bytes], slots: int) -> None:
     except RdbFault as fault:
         raise ReplyError(f"ERR Bad data format: {fault}") from None
     for batch in batches:
-        _check(ctx, batch, slots)
+        _check(batch, slots)
     ctx.propagate_only_effects()
     for batch in batches:
         if batch.small_keys:
@@ -38,14 +33,10 @@ def store_batches(ctx: Context, payloads: list[bytes], slots: int) -> None:
         ctx.replication.propagation.flush(together=False)
 
 
-def _check(ctx: Context, batch: KeyBatch, slots: int) -> None:
+def _check(batch: KeyBatch, slots: int) -> None:
     """Raise ReplyError if the batch must not be stored."""
     if bitmap_of((*batch.slots, *map(key_slot, batch.others))) & ~slots:
         raise ReplyError("ERR a key of a slot that is not being imported")
-    for value, _ in batch.others.values():
-        require_replicas_for(ctx, value)
-        if is_extended(value) or (type(value) not in ENCODERS and value.type_name != RELEASED_MODULE):
-            require_current_replicas(ctx, f"this kind of {value.type_name} value")
 
 
 def _store_small_keys(ctx: Context, batch: KeyBatch) -> None:

@@ -1,7 +1,5 @@
 """Applies the writes that the source of an atomic slot migration passes on (CLUSTER SYNCSLOTS APPLY)."""
 
-from __future__ import annotations
-
 from itertools import chain
 from typing import Final
 
@@ -71,7 +69,7 @@ def _unpack(packed: bytes) -> list[list[bytes]]:
     try:
         writes: list[list[bytes]] = msgpack.unpackb(packed)
         is_valid = type(writes) is list and all(writes) and set(map(type, writes)) <= {list}
-    except (ValueError, msgpack.UnpackException):
+    except ValueError, msgpack.UnpackException:
         is_valid = False
     if not is_valid or not set(map(type, chain.from_iterable(writes))) <= {bytes}:
         raise SyntaxFault

@@ -3,17 +3,15 @@
 This module parses the commands; ``shardkv_node.cluster.migration.jobs`` does the work. SYNCSLOTS is internal:
 
 - ``BEGIN name source slots...`` empties the slots and starts accepting their keys.
-- ``LOAD db batch ...`` transfers the existing keys, many in each payload. Versions before 0.1.0 (06737c1) lack it.
+- ``LOAD db batch ...`` transfers the existing keys, many in each payload.
 - ``RESTORE db key ttl payload ...`` and ``DEL db key ...`` transfer single keys.
-- ``APPLY db writes`` passes on writes to transferred keys, packed with msgpack. Versions before 0.7.0 lack it.
-- ``FUNCTIONS definitions`` brings the source's function libraries. Versions before 0.8.0 lack it.
-- ``ACCEPT`` returns the number for an offer of the slots, if this node takes writes. Versions before 0.8.0 lack it.
-- ``TAKE number epoch`` makes this node the owner. Versions before 0.8.0 have it without arguments.
-- ``SERVING`` returns 1 if this node answers its clients. Versions before 0.7.0 lack it.
+- ``APPLY db writes`` passes on writes to transferred keys, packed with msgpack.
+- ``FUNCTIONS definitions`` brings the source's function libraries.
+- ``ACCEPT`` returns the number for an offer of the slots, if this node takes writes.
+- ``TAKE number epoch`` makes this node the owner.
+- ``SERVING`` returns 1 if this node answers its clients.
 - ``EXPORT name target slots`` is sent to the source to start a migration (CLUSTER MIGRATION IMPORT).
 """
-
-from __future__ import annotations
 
 from typing import Final
 
@@ -32,7 +30,6 @@ from ....state.late_modules import orders
 from ....state.ports import SlotJobPort
 from ....state.readiness import NO_REPLICAS
 from ....state.sharding.definitions import adopt, definitions_of
-from ....state.upgrades import require_current_replicas
 from ....values.corruption import Malformed
 from ..cluster import after_persisting, cluster_port
 from .imported_keys import store_batches
@@ -182,8 +179,8 @@ def cluster_syncslots(ctx: Context, words: list[bytes]) -> Reply:
     if word == b"ACCEPT" and not rest:
         _require_writable(ctx, job)
         return port.order(orders.AcceptSlots(job.slots, job.source))
-    if word == b"TAKE" and len(rest) in (0, 2):
-        number, epoch = map(parse_int, rest or (b"0", b"0"))
+    if word == b"TAKE" and len(rest) == 2:
+        number, epoch = map(parse_int, rest)
         if epoch >> 61:
             raise ReplyError("ERR invalid epoch")
         _require_writable(ctx, job)
@@ -193,7 +190,7 @@ def cluster_syncslots(ctx: Context, words: list[bytes]) -> Reply:
     job.largest_request = max(job.largest_request, size)
     if adds_data:
         _require_room(ctx, job, size)
-    job.is_watched |= word == b"APPLY"  # a source that knows APPLY is never silent for long
+    job.is_watched |= word == b"APPLY"  # The source sends one at its start, and is never silent for long.
     receive(ctx, job.slots, word, rest)
     if adds_data:
         _require_room(ctx, job, 0)
@@ -239,7 +236,6 @@ def receive(ctx: Context, slots: int, word: bytes, rest: list[bytes]) -> None:
 
 def _store(ctx: Context, slots: int, word: bytes, rest: list[bytes]) -> None:
     if word == b"APPLY" and rest:
-        require_current_replicas(ctx, "the latest commands")
         ctx.db = ctx.session.db = ctx.database(parse_int(rest[0]))
         for packed in rest[1:]:
             apply_writes(ctx, packed, slots)

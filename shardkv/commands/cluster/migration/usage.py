@@ -4,8 +4,6 @@
 the target would take all arriving keys for new ones, and evict its own keys in their place.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgpack
@@ -40,7 +38,7 @@ def store_usage(database: Database, kind: bytes, packed: bytes, slots: int) -> N
 def _unpack(packed: bytes, most: int) -> dict[bytes, int]:
     try:
         numbers = msgpack.unpackb(packed)
-    except (ValueError, msgpack.UnpackException):
+    except ValueError, msgpack.UnpackException:
         numbers = None
     if not isinstance(numbers, dict) or not all(
         type(key) is bytes and type(number) is int and 0 <= number <= most for key, number in numbers.items()

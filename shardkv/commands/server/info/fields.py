@@ -4,14 +4,12 @@ The long sections return a list, which costs half as much as yielding each field
 several fields, and most values repeat from one INFO to the next, so the texts of recent ones are kept.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import lru_cache
-from typing import Any, TypeAlias
+from typing import Any
 
 #: Names and values, in the order in which they are shown.
-Fields: TypeAlias = Iterable[tuple[str, Any]]
+type Fields = Iterable[tuple[str, Any]]
 
 
 @lru_cache(maxsize=32)

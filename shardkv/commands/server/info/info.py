@@ -1,10 +1,8 @@
 """INFO. Each section is a function that gives its fields."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from ....acl.selector import Reason
 from ....cluster.clients.routing import client_port
@@ -27,7 +25,7 @@ if TYPE_CHECKING:
     from ....cluster.machine import ClusterMachine
     from ....cluster.topology.view import ClusterView
 
-Section: TypeAlias = "Callable[[Context, Facts], Fields]"
+type Section = Callable[[Context, Facts], Fields]
 
 _DAY: Final = 86400
 _LRU_MASK: Final = 2**24 - 1
@@ -283,7 +281,7 @@ def _stale_files(ctx: Context, machine: ClusterMachine) -> Fields:
 def _keyspace(ctx: Context, facts: Facts) -> Fields:
     for index, database in enumerate(ctx.keys.databases):
         if database is not None and database.shown:
-            average = round(ctx.keys.expiring.cycles[index].average_ttl)
+            average = ctx.keys.expiring.cycles[index].average_ttl(ctx.time.now)
             expiring = database.expiring - sum(database.values[slot].expiring for slot in database.hidden)
             yield (
                 f"db{index}",

@@ -1,10 +1,9 @@
 """INFO persistence: snapshots, the AOF and loading progress."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ....persist.aof.state import REWRITING_CHILD
+from ....persist.losses import persistence_of
 from ....persist.snapshots import SNAPSHOT_CHILDREN
 from ....state.context import Context
 from ....state.world import Facts
@@ -31,7 +30,7 @@ def persistence(ctx: Context, facts: Facts) -> Fields:
         ("rdb_changes_since_last_save", ctx.keys.databases.changes - state.saved_changes),
         ("rdb_bgsave_in_progress", int(saving)),
         ("rdb_last_save_time", state.last_save),
-        ("rdb_last_bgsave_status", "ok" if state.ok else "err"),
+        ("rdb_last_bgsave_status", "err" if state.is_failing else "ok"),
         ("rdb_last_bgsave_time_sec", state.last_seconds),
         ("rdb_current_bgsave_time_sec", int(child["seconds"]) if child and saving else -1),
         ("rdb_saves", state.saves),
@@ -41,6 +40,7 @@ def persistence(ctx: Context, facts: Facts) -> Fields:
         *_log(ctx, facts),
         ("module_fork_in_progress", 0),
         ("module_fork_last_cow_size", 0),
+        ("shardkv_persistence", persistence_of(ctx.config).value),
         *(_aof_sizes(ctx) if ctx.readiness.aof.enabled else ()),
         *(() if ctx.readiness.progress is None else _loading(ctx.readiness.progress, ctx.now // 1000)),
     ]
@@ -60,7 +60,7 @@ def _log(ctx: Context, facts: Facts) -> Fields:
         ("aof_last_bgrewrite_status", "ok" if state.rewrite_ok else "err"),
         ("aof_rewrites", state.rewrites),
         ("aof_rewrites_consecutive_failures", state.failures),
-        ("aof_last_write_status", "err" if state.write_fault or state.sync_fault else "ok"),
+        ("aof_last_write_status", "err" if state.fault else "ok"),
         ("aof_last_cow_size", state.last_copied),
     ]
 
@@ -74,6 +74,8 @@ def _aof_sizes(ctx: Context) -> Fields:
     yield "aof_buffer_length", state.buffered
     yield "aof_pending_bio_fsync", int(state.syncing)
     yield "aof_delayed_fsync", state.delayed
+    if state.history is not None and (since := state.history.since) is not None:
+        yield "shardkv_history_since", since
 
 
 def _loading(progress: LoadProgress, now: int) -> Fields:

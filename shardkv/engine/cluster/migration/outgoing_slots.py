@@ -13,8 +13,6 @@ target. Otherwise the keys that it changes become outdated. Copies and writes sh
 each write exactly once. That needs no fork, and the writes do not pile up during the copying.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict, deque
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -27,6 +25,7 @@ from ....commands.cluster.migration.imported_writes import command_of, is_replay
 from ....commands.cluster.migration.usage import pack_usage
 from ....commands.keys.links import linked_keys
 from ....declaration.flags import KeyUse
+from ....keyspace.eviction import Policy
 from ....keyspace.slots import SLOT_COUNT, key_slot
 from ....persist.rdb.packing import Packing
 from ....persist.rdb.payload import dump_packed, sealed, with_blessing
@@ -46,7 +45,7 @@ REQUEST_ITEMS: Final = 500
 _SMALL_KEYS_AN_ITEM: Final = 8
 #: The most small keys in one payload.
 BATCH_KEYS: Final = 256
-#: A larger payload is sent key by key: an old target may have a ``proto-max-bulk-len`` of one megabyte.
+#: A larger payload is sent key by key, so that no step takes long.
 _BATCH_BYTES_MAX: Final = 1_000_000
 #: About what a queued argument or an outdated key takes beside its text.
 _WORD_BYTES: Final = 40
@@ -67,19 +66,13 @@ class _Request:
 
 
 class OutgoingSlots:
-    """One migration's queue of requests. ``loads``, ``applies`` and ``takes_usage`` say whether the target has
-    SYNCSLOTS LOAD, APPLY and USAGE. The methods that send keys must be called between requests, and raise SaveError."""
+    """One migration's queue of requests. The methods that send keys must be called between requests, and raise
+    SaveError."""
 
-    def __init__(
-        self, ctx: Context, slots: int, *, loads: bool = True, applies: bool = True, takes_usage: bool = True
-    ) -> None:
+    def __init__(self, ctx: Context, slots: int) -> None:
         self._ctx = ctx
-        self._loads = loads
-        self._target_applies_writes = applies
-        self._takes_usage = takes_usage
         self._sent: dict[Database, list[bytes]] = {}  #: the keys of this step whose LRU or LFU values must follow
-        self._packing = Packing.of(ctx.config, compress=not applies)
-        self._batch_packing = Packing.of(ctx.config, compress=False)
+        self._packing = Packing.of(ctx.config, compress=False)
         self._states = bytearray(SLOT_COUNT)
         self._packer = msgpack.Packer()
         #: the names of replayable commands whose only key is their first argument
@@ -119,8 +112,8 @@ class OutgoingSlots:
         if request.head[0] == b"APPLY":
             self.write_bytes -= request.size
             arguments = [self._packer.pack_array_header(len(arguments)) + b"".join(arguments)]
-        elif request.head[0] == b"LOAD":  # a target without APPLY takes only one slot in each payload
-            arguments = [sealed(b"".join(arguments))] if self._target_applies_writes else list(map(sealed, arguments))
+        elif request.head[0] == b"LOAD":
+            arguments = [sealed(b"".join(arguments))]
         return [*SYNCSLOTS, *request.head, *arguments]
 
     def _queue(self, head: tuple[bytes, ...], *arguments: bytes, items: int = 1) -> int:
@@ -204,7 +197,7 @@ class OutgoingSlots:
                 return
 
     def _send_batch(self, database: Database, slot: int, keys: list[bytes]) -> bool:
-        records = write_keys(database.values[slot], self._batch_packing, keys) if self._loads else b""
+        records = write_keys(database.values[slot], self._packing, keys)
         if not 0 < len(records) <= _BATCH_BYTES_MAX:
             return False
         self._queue((b"LOAD", b"%d" % database.index), records, items=1 + len(keys) // _SMALL_KEYS_AN_ITEM)
@@ -223,7 +216,7 @@ class OutgoingSlots:
             self._note_sent(database, [key])
 
     def _note_sent(self, database: Database, keys: list[bytes]) -> None:
-        if self._takes_usage and database.usage is not None:
+        if Policy.named(str(self._ctx.config.maxmemory_policy)).ranks_by_use:
             self._sent.setdefault(database, []).extend(keys)
 
     def _send_usage(self) -> None:
@@ -250,7 +243,7 @@ class OutgoingSlots:
         ):
             if self._states[key_slot(words[1])] == _NOT_COPIED:
                 return
-            if self._target_applies_writes and self._is_current(place):
+            if self._is_current(place):
                 self._queue_write(database.index, words)
                 return
         command = command_of(self._ctx, words)
@@ -273,15 +266,14 @@ class OutgoingSlots:
         )
         places = named + linked
         replayable = is_replayable(self._ctx, command)
-        can_be_sent = replayable and self._target_applies_writes
-        if places and can_be_sent and all(map(self._is_current, places)):
+        if places and replayable and all(map(self._is_current, places)):
             self._queue_write(index, words)
             return
         if not any(self._states[key_slot(key)] for _, key in places):
             return
         if command.find_keys is None or not replayable:  # ``find_keys`` does not tell which keys are only read
             named = [(index, words[at]) for at, use in command.keys_with_use(words) if KeyUse.RO not in use]
-        self._outdate(named + linked, together=can_be_sent)
+        self._outdate(named + linked, together=replayable)
 
     def _queue_write(self, index: int, words: list[bytes]) -> None:
         self.write_bytes += self._queue((b"APPLY", b"%d" % index), self._packer.pack(words))

@@ -1,7 +1,5 @@
 """Carries the slot state between the cluster machine and the data's history (``migration/succession.py``)."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ....cluster.failover.position import Position
@@ -22,7 +20,8 @@ class SlotStateStream:
         self._last: SlotState | None = None
         self._replicated: SlotState | None = None
         self._offset = 0  #: of the end of that state in the stream
-        self.replicated_offset = 0  #: the same for ``replicated``
+        self._period = -1  #: of that state in the AOF
+        self.replicated_offset = 0  #: of the end of ``replicated`` in the stream
 
     def write(self) -> None:
         """Propagate the machine's state if it is new, once the node has its data and no longer replicates."""
@@ -38,6 +37,7 @@ class SlotStateStream:
         replication.history.written = replication.history.written or 1
         self._last, self._offset = state, replication.history.offset
         replication.flush()
+        self._period = replication.propagation.synced.watch()
         if self._machine.awaits_replicated_state:
             replication.downstream.ask()
 
@@ -50,6 +50,8 @@ class SlotStateStream:
 
     def _is_acknowledged(self) -> bool:
         replication, view = self._engine.replication, self._machine.view
+        if self._period > replication.propagation.synced.safe:
+            return False
         if replication.quorum_acks.waits:
             return replication.quorum_acks.secure(self._offset)
         working = sum(not node.flags & FAILING for node in view.replicas_of(view.myself))

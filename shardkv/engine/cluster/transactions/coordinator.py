@@ -1,7 +1,5 @@
 """One transaction at its home: its locks, its record and the delivery of its steps. See the package for the rules."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Final
@@ -34,7 +32,6 @@ from .messages import (
     Run,
     Silent,
     Step,
-    Unsupported,
     Watch,
     Words,
     Wound,
@@ -90,10 +87,6 @@ class WatchBroken(Exception):
     """A watched key has changed."""
 
 
-class Outdated(Exception):
-    """A shard runs a release without transactions."""
-
-
 class Phase(Enum):
     """How far a transaction is. Only the methods ``Transaction._become_...`` change it."""
 
@@ -136,7 +129,7 @@ class Transaction:
         self.scripts_started = 0
         self._earlier_attempts = 0  #: in the recovery of a script, the attempts that its record had counted
         self._is_counted = False  #: the record counts this recovery too
-        self.varies_seeds = True  #: each script gets its own random seed; False for records of versions before 0.5.0
+        self.varies_seeds = True  #: each script gets its own random seed; False for a record without that field
         self.wants_to_write = False
         #: The databases and keys that KEYS or SCAN has found since the last write other than their deletion.
         self.listed: set[tuple[int, bytes]] = set()
@@ -394,8 +387,6 @@ class Transaction:
                 return unpack_bitmap(grant.slots) if grant.slots else 0
             case Changed():
                 raise WatchBroken
-            case Unsupported():
-                raise Outdated
             case Refused(reply):
                 raise Failed(reply)
             case Ask(targets):
@@ -485,7 +476,7 @@ class Transaction:
             if self.grants.get(grant.anchor, grant.grant) == grant.grant:
                 yield from self._add_demanded_grant(grant, keys)
                 return grant
-        if isinstance(answer, Locked | Lost) or (isinstance(answer, Unsupported) and self.recorded):
+        if isinstance(answer, Locked | Lost):
             raise self._record_loss()
         queued = isinstance(answer, Queued)
         if isinstance(answer, Ask):
@@ -618,7 +609,7 @@ class Transaction:
             return True
         if not self.recorded:
             raise Restart(SHARD_DOWN)
-        if isinstance(answer, Lost | Unsupported):
+        if isinstance(answer, Lost):
             self.lost = True  # the other shards still get their steps of this round trip
             del groups[anchor]
             return True

@@ -8,11 +8,9 @@ If the group cannot begin to write, because a key stays locked or a shard refuse
 its own reply.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
-from typing import Final, TypeAlias
+from typing import Final
 
 from ....errors import FAULTS
 from ....keyspace.slots import key_slot
@@ -22,9 +20,9 @@ from .jobs import Counts
 from .messages import End, Invocation, Outcome, Request
 from .plans import needs_one_round_trip
 
-Finish: TypeAlias = Callable[[Outcome], None]
+type Finish = Callable[[Outcome], None]
 #: A function that starts a request outside any group.
-StartSeparately: TypeAlias = Callable[[Finish], None]
+type StartSeparately = Callable[[Finish], None]
 
 #: How long a group waits for the previous one, and then for its locks, in milliseconds.
 PATIENCE_MS: Final = 100

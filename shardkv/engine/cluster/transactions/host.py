@@ -3,20 +3,18 @@
 A task is a generator. It yields when it has to wait, and checks its condition again whenever it is resumed.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Generator, Sequence
 from functools import partial
 from heapq import heappop, heappush
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from ....errors import FAULTS
 from ....observation.latency import QUORUM_WAIT
 from ....state.faults import log_fault
 from ....state.ports import Peers
 from ....values.corruption import Malformed
-from .messages import LATER, Answer, Message, Notice, Refused, Silent, Unknown, Unsupported
+from .messages import LATER, Answer, Message, Notice, Refused, Silent, Unknown
 from .wire import decode_answers, make_packer
 
 if TYPE_CHECKING:
@@ -25,10 +23,9 @@ if TYPE_CHECKING:
     from ....state.context import Context
     from ....state.session import Session
 
-T = TypeVar("T")
 #: The return type of a function that a task calls with ``yield from``, because it may wait.
-Waits: TypeAlias = Generator[None, None, T]
-OnAnswer: TypeAlias = Callable[[Answer], None]
+type Waits[T] = Generator[None, None, T]
+type OnAnswer = Callable[[Answer], None]
 
 #: The name of the connection that carries messages to another node, and that node's notices back.
 CHANNEL: Final = "transactions"
@@ -39,7 +36,7 @@ _ELECTIONS_MS: Final = 10_000
 #: The timers of ended tasks are not cleaned up while there are fewer timers than this.
 _TIMERS_KEPT: Final = 1024
 #: The errors with which another node refuses this one for good, so that retrying is useless.
-_FINAL_ERRORS: Final = (b"-NOPERM", b"-NOAUTH", b"-ERR cluster-proxy")
+_FINAL_ERRORS: Final = (b"-NOPERM", b"-NOAUTH", b"-ERR cluster-proxy", b"-ERR unknown command")
 
 
 class Deposed(Exception):
@@ -96,7 +93,7 @@ class Host:
         self._serial = 0
         self._prefix = ctx.rng.randbytes(10)
         self._outbox: dict[tuple[NodeId, str], _Batch] = {}
-        #: The tasks in ``wait_until_logged``, each with the replication offset that it waits for.
+        #: The tasks in ``wait_until_logged``, each with the replication offset and the AOF's period that it waits for.
         self.unlogged: list[tuple[list[int], Task]] = []
         self.pack = make_packer()
 
@@ -187,8 +184,9 @@ class Host:
         replication = self.ctx.replication
         if not (replication.propagation.sinks or replication.quorum_acks.waits):
             return
-        # ``check_log`` fills in the offset at the end of the round, and empties the list once that offset is safe.
-        offset, began = [-1], self.ctx.time.stopwatch()
+        # ``check_log`` fills in the offset and the period at the end of the round, and empties the list once both are
+        # safe.
+        offset, began = [-1, -1], self.ctx.time.stopwatch()
         self.unlogged.append((offset, self.task))
         self.peers.end_round_soon()
         while offset:
@@ -207,12 +205,13 @@ class Host:
     def check_log(self) -> None:
         """Wake the tasks whose writes are now safe. Call this after a round has written the AOF and sent the stream."""
         acks, now = self.ctx.replication.quorum_acks, self.ctx.time.stopwatch()
+        synced = self.ctx.replication.propagation.synced
         waiting, self.unlogged = self.unlogged, []
         for offset, task in waiting:
             if offset:
                 if offset[0] < 0:
-                    offset[0] = acks.written
-                if self.leading and acks.release(offset[0], now):
+                    offset[:] = acks.written, synced.written
+                if self.leading and offset[1] <= synced.safe and acks.release(offset[0], now):
                     offset.clear()
                     self.wake(task)
                 else:
@@ -305,8 +304,6 @@ class Host:
                 return decode_answers(reply[reply.index(b"\n") + 1 : -2], kinds)
             except Malformed as error:
                 self.ctx.world.log("warning", f"Another node has sent an invalid answer about a transaction: {error}")
-        elif reply.startswith(b"-ERR unknown command"):
-            answer = Unsupported()
         elif reply.startswith(_FINAL_ERRORS):
             answer = Refused(reply)
         else:

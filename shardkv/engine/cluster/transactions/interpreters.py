@@ -8,12 +8,10 @@ replies of its commands is fixed or logged: its random numbers follow from the t
 library and the readings of ``os.clock`` are *inputs* (``Transaction.log_input``).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from greenlet import getcurrent, greenlet
 
@@ -21,6 +19,7 @@ from ....errors import ReplyError
 from ....scripting import sandbox_class
 from ....scripting.shebang import library_name, script_flags
 from ....state.versions import script_versions
+from ....utf8 import to_text
 from .messages import Source, Words
 
 if TYPE_CHECKING:
@@ -37,7 +36,7 @@ _STOPPED: Final = ReplyError("ERR the script was stopped")
 _UNSAVED: Final = b"?"
 #: What a suspended script waits for. Words ask for a command's reply, bytes are an input to log, and an empty list only
 #: lets other clients run.
-ScriptNeed: TypeAlias = Words | bytes
+type ScriptNeed = Words | bytes
 
 
 @dataclass(slots=True)
@@ -208,10 +207,10 @@ class Interpreter:
             self._fast_path.allow_handlers(self._fast_path.journal is not None and not resp3)
 
     def log(self, level: int, text: bytes) -> None:
-        self.log_lines.append((_LEVELS[level], text.decode("utf-8", "surrogateescape")))
+        self.log_lines.append((_LEVELS[level], to_text(text)))
 
     def register(self, name: bytes, callback: Any, description: bytes | None, flags: list[bytes]) -> None:
-        self._registered[name.decode("utf-8", "surrogateescape")] = callback
+        self._registered[to_text(name)] = callback
 
     def compiled_calls(self) -> NestedCalls | None:
         return self._fast_path

@@ -1,7 +1,5 @@
 """A request at its coordinator, from its first attempt to its reply: conflicts, blocking, and recovery."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from math import inf
@@ -15,7 +13,8 @@ from ....resp.encoder import NULL3, NULL_ARRAY2, encode_error
 from ....state.faults import log_fault
 from ....state.scripting.running import Journal
 from ....state.sharding.ways import uses_patterns
-from .coordinator import KEYS_LOCKED, SCRIPT_LOCK, Failed, Outdated, Restart, Transaction, WatchBroken
+from ....utf8 import to_text
+from .coordinator import KEYS_LOCKED, SCRIPT_LOCK, Failed, Restart, Transaction, WatchBroken
 from .host import RETRY_MS, Deposed, Host, Task, Waits
 from .messages import DONE, Answer, End, Mark, Outcome, Request, Step, Unwait, Wait
 from .plans import (
@@ -114,7 +113,7 @@ class Job:
         """Run the request once, which may take several transactions."""
         host, request = self._host, self.request
         detours, until = dict[bytes, "NodeId"](), host.ctx.time.now + self.patience
-        in_order, wants_script_lock, can_use_script_lock = self.expects_conflict, self._needs_script_lock(), True
+        in_order, wants_script_lock = self.expects_conflict, self._needs_script_lock()
         only_reads, began = self._only_reads(), host.ctx.time.stopwatch()
         while self.cancelled is None:
             home = self._choose_home()
@@ -122,14 +121,10 @@ class Job:
                 return Outcome(End.LATER)
             transaction = Transaction(host, self.request, host.make_token(), home, only_reads=only_reads)
             # A slot that is moving cannot be the home, and so cannot be fenced.
-            takes_script_lock = can_use_script_lock and (wants_script_lock or transaction.slot not in (-1, home))
+            takes_script_lock = wants_script_lock or transaction.slot not in (-1, home)
             try:
                 keys = [SCRIPT_LOCK, *request.keys] if takes_script_lock else request.keys
-                outcome = yield from self._run_transaction(transaction, keys, detours, in_order or takes_script_lock)
-                if outcome.kind != End.OUTDATED or not takes_script_lock:
-                    return outcome
-                can_use_script_lock = False  # Perhaps only the script lock's shard runs a version before 0.4.0.
-                continue
+                return (yield from self._run_transaction(transaction, keys, detours, in_order or takes_script_lock))
             except Restart as restart:
                 reply, at_once, silent, in_order = restart.reply, restart.at_once, restart.silent, True
             if silent is not None:  # The silent node may be frozen, so wait for it without holding locks.
@@ -244,9 +239,7 @@ class Job:
             return Outcome(End.DONE, reply=failure.reply, written=tuple(transaction.written))
         except WatchBroken:
             return Outcome(End.DONE, reply=self._null_reply)
-        except Outdated:
-            return Outcome(End.OUTDATED)
-        except (Restart, Deposed):
+        except Restart, Deposed:
             raise
         except FAULTS as error:  # The transaction must end, or every recovery would meet the same error.
             log_fault(self._host.ctx.world.log, "A transaction across shards", error)
@@ -264,7 +257,7 @@ class Job:
             if transaction.starved and any(command.denies_oom for command in commands):
                 text = OutOfMemory().text
             elif any(command.is_write for command in commands):
-                text = transaction.refusal.decode("utf-8", "surrogateescape")
+                text = to_text(transaction.refusal)
             if text:
                 prefix = "EXECABORT Transaction discarded because of: " if self.request.is_exec else ""
                 raise Failed(encode_error(prefix + text))

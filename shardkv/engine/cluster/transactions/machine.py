@@ -3,8 +3,6 @@
 Each event runs tasks until all of them wait. Their effects on keys and on the ledger are then propagated as one MULTI.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -57,7 +55,6 @@ from .messages import (
     Track,
     Truth,
     Unknown,
-    Unsupported,
     Unwait,
     Wait,
     Woken,
@@ -78,7 +75,6 @@ if TYPE_CHECKING:
 
 #: The milliseconds between two checks for abandoned locks, records and waiters.
 SWEEP_MS: Final = 100
-_END_BY_ANSWER: Final[dict[type, End]] = {Unsupported: End.OUTDATED, Unknown: End.UNKNOWN}
 _NOTICE_PREFIX: Final = b">2\r\n$3\r\ntxn\r\n"
 
 
@@ -467,7 +463,7 @@ class Machine:
             if isinstance(answer, Refused):
                 return Outcome(End.DONE, reply=answer.reply)
             if not isinstance(answer, Queued):
-                return Outcome(_END_BY_ANSWER.get(type(answer), End.LATER))
+                return Outcome(End.UNKNOWN if isinstance(answer, Unknown) else End.LATER)
             while client.outcome is None:
                 yield
             return client.outcome

@@ -3,36 +3,33 @@
 Messages are the arguments of the command ``_TXN``, whose reply has an answer for each. That command never waits: what
 takes time is answered with ``Queued``, and later with a *notice*, a push on the same connection.
 
-The first release with transactions refuses a message that has more fields than it knows. So the existing
-messages cannot get further fields, and anything new needs a new class.
+A message may grow only at its end, because a node ignores the fields that it does not know.
 """
-
-from __future__ import annotations
 
 from dataclasses import dataclass, field
 from enum import IntEnum
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 from zlib import crc32
 
 from ....keyspace.slots import SLOT_COUNT
 
-Words: TypeAlias = list[bytes]
+type Words = list[bytes]
 #: A watched key, its database, and the node and the connection that watch it.
-Watch: TypeAlias = tuple[bytes, int, str, int]
+type Watch = tuple[bytes, int, str, int]
 #: A subscription of one node at another: one of the kinds in ``shard_events``, and a name.
-Interest: TypeAlias = tuple[int, bytes]
+type Interest = tuple[int, bytes]
 
 #: The most keys of one transaction.
 KEYS_MAX: Final = 1_000_000
 #: The most bytes of a transaction's arguments, and of the values that one command copies between shards.
 BYTES_MAX: Final = 64 * 1024 * 1024
 
-#: A shard does not log the replies of steps from this number on. Versions before 0.5.0 do, which is harmless.
+#: A shard does not log the replies of steps from this number on.
 UNLOGGED_STEPS: Final = 1 << 40
 
 #: A step has a name, a database, whether its reply is RESP3, words, and further data. The name is that of a command, or
 #: one of the special names that begin with a space.
-Step: TypeAlias = tuple[str, int, bool, Words, Any]
+type Step = tuple[str, int, bool, Words, Any]
 EXPORT: Final = " export"  #: return a copy of each key in the step's words
 MERGE: Final = " merge"  #: run the commands in the step's data, with copies of other shards' keys
 INSTALL: Final = " install"  #: store the copies that MERGE has changed
@@ -49,7 +46,7 @@ class Source(NamedTuple):
 
 
 #: A command of a request: its name in the command table, its database, its words, and its script.
-Invocation: TypeAlias = tuple[str, int, Words, Source | None]
+type Invocation = tuple[str, int, Words, Source | None]
 
 
 class Request(NamedTuple):
@@ -71,7 +68,6 @@ class End(IntEnum):
 
     DONE = 0
     LATER = 3  #: nothing has happened, and another attempt may succeed
-    OUTDATED = 7  #: nothing has happened: a shard runs a release without transactions
     UNKNOWN = 9  #: the request may or may not have been applied
 
 
@@ -252,7 +248,7 @@ class AboutScans:
     about: bytes
 
 
-Message: TypeAlias = (
+type Message = (
     Lock | Run | Release | Known | Wound | Wait | Unwait | Submit | Cancel | Kill | Mark | Listen | Adjust | Track
     | AboutScans
 )  # fmt: skip
@@ -326,11 +322,6 @@ class Lost:
 
 
 @dataclass(slots=True)
-class Unsupported:
-    """The node runs a release without transactions."""
-
-
-@dataclass(slots=True)
 class Refused:
     """The other node denies this node access, with this error."""
 
@@ -349,22 +340,7 @@ class Silent:
     node: str | None
 
 
-Answer: TypeAlias = (
-    Done
-    | Locked
-    | Ran
-    | Truth
-    | Queued
-    | Busy
-    | Later
-    | Ask
-    | Changed
-    | Lost
-    | Unsupported
-    | Refused
-    | Unknown
-    | Silent
-)
+type Answer = Done | Locked | Ran | Truth | Queued | Busy | Later | Ask | Changed | Lost | Refused | Unknown | Silent
 DONE: Final = Done()
 LATER: Final = Later()
 YES: Final = Truth(True)
@@ -398,4 +374,4 @@ class Finished:
     outcome: Outcome
 
 
-Notice: TypeAlias = Granted | Woken | Finished
+type Notice = Granted | Woken | Finished

@@ -1,7 +1,5 @@
 """A shard's part in transactions: it grants locks, runs steps under them, and releases those that nobody owns."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -9,6 +7,7 @@ from ....cluster.topology.nodes import pack_bitmap
 from ....keyspace.slots import key_slot
 from ....observation.latency import LOCK_WAIT
 from ....state.sharding.locks import EVERYTHING, STUCK_MS, Claim, Hold
+from ....utf8 import to_bytes
 from .host import Host, Waits
 from .messages import (
     DONE,
@@ -30,7 +29,6 @@ from .messages import (
     Ran,
     Release,
     Run,
-    Unsupported,
     checksum_of,
 )
 from .steps import Steps
@@ -162,7 +160,7 @@ class Participant:
             opened = ctx.keys.databases.opened
             absent = [key for key in message.keys if all(database.get(key) is None for database in opened)]
             reserved = [key for key in message.keys if locks.turns.get(key, message.waiter) != message.waiter]
-        text = b"" if refusal is None else refusal.text.encode("utf-8", "surrogateescape")
+        text = b"" if refusal is None else to_bytes(refusal.text)
         slots = pack_bitmap(self._host.view.me.slots) if message.whole else b""
         return Locked(Grant(hold.anchor, hold.grant, text, starved, absent, reserved, slots))
 
@@ -244,7 +242,7 @@ class Participant:
 
     @staticmethod
     def _is_orphan(answer: Answer) -> bool:
-        return answer in (NO, Unsupported())
+        return answer == NO
 
     def _release_orphan(self, hold: Hold) -> Waits[None]:
         if self._locks.holds.get(hold.id) is hold:

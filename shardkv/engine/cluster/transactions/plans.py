@@ -4,14 +4,12 @@ A command whose keys share a shard is one step. Any other command runs on one sh
 which needs no code per command. A command has a plan of its own only if copying would make it much more expensive.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Sequence
 from functools import cache
 from itertools import takewhile
 from operator import itemgetter
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from ....cluster.proxy.division import divide, first_error, join_array, join_counts, join_oks
 from ....cluster.proxy.waiting import last_id, stream_options
@@ -34,7 +32,7 @@ from .steps import TOO_LARGE, Copy
 if TYPE_CHECKING:
     from ....declaration.spec import Command
 
-StepPlan: TypeAlias = Waits[bytes]
+type StepPlan = Waits[bytes]
 
 NULLS: Final = (NULL2, NULL3, NULL_ARRAY2)
 _ERROR: Final = ord("-")
@@ -313,7 +311,7 @@ def _move_member(transaction: Transaction, call: Call) -> StepPlan:
 
 
 def _expiry_option(reply: bytes) -> Words:
-    """PXAT with the time in a reply of SPEXPIRETIME, if it has one. A shard before 0.9.0 replies with an error."""
+    """PXAT with the time in a reply of SPEXPIRETIME, if it has one."""
     at = reply.removeprefix(b"*1\r\n:").rstrip()
     return [b"PXAT", at] if at.isdigit() else []
 

@@ -1,11 +1,8 @@
 """The record of a transaction: all that another node needs to run it again, and how the ledger stores it.
 
-A replica of the first release with transactions must be able to finish the transaction of a newer primary. That release
-expects exactly the fields of ``_POSITIONAL``, in this order, and ignores named fields. So every other field is stored
-by name. It needs a default, because it is missing from records that a version before 0.5.0 has written or passed on.
+The stored form has the fields of ``_POSITIONAL``, in this order, and every other field by name. Such a field needs a
+default, because it is missing from the files of releases before 0.5.0.
 """
-
-from __future__ import annotations
 
 from dataclasses import MISSING, dataclass, fields
 from typing import Final

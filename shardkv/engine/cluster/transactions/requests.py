@@ -1,17 +1,15 @@
 """What the coordinator of a transaction is told about a client's request."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from ....cluster.proxy.waiting import Timeout
-from ....config.quoting import to_bytes
 from ....declaration.flags import Flags
 from ....errors import Loading, ReplyError
 from ....resp.encoder import encode
 from ....resp.numbers import parse_int
 from ....state.sharding.ways import Queued, is_for_all_shards
+from ....utf8 import to_bytes
 from .messages import BYTES_MAX, KEYS_MAX, Invocation, Request, Source, Watch, Words
 from .plans import has_effects
 
@@ -22,7 +20,7 @@ if TYPE_CHECKING:
 
 #: Says where each reply of an EXEC comes from. An item is None if the transaction gives the reply, bytes for an error
 #: that is already known, or a command that this node runs afterwards.
-ReplySources: TypeAlias = "list[bytes | Queued | None]"
+type ReplySources = list[bytes | Queued | None]
 
 
 def keys_of(command: Command, words: Words) -> Words:

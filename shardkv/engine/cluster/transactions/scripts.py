@@ -14,8 +14,6 @@ interpreter with a journal. If it then needs another shard, it is stopped and ru
 (``Job.take_over``).
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from typing import Any, Final
 
@@ -30,7 +28,8 @@ from ....scripting.shebang import ScriptFlags
 from ....state.scripting.confinement import can_be_taken_over
 from ....state.scripting.running import Running
 from ....state.session import Session
-from ....state.sharding.ways import is_excluded, is_one_step
+from ....state.sharding.ways import covers_one_shard, is_excluded, is_one_step
+from ....utf8 import to_bytes, to_text
 from .coordinator import Failed, Phase, Transaction
 from .host import Host, Waits
 from .interpreter_pool import InterpreterPool
@@ -122,7 +121,7 @@ class Scripts:
             self._writers.add(name)
         runs = self._confined_runs.pop(name, 0)
         self._confined_runs[name] = -1 if transaction.roamed or runs < 0 else runs + 1
-        script = self._host.ctx.scripts.cache.by_sha(name.encode("utf-8", "surrogateescape"))
+        script = self._host.ctx.scripts.cache.by_sha(to_bytes(name))
         if script is not None and self._confined_runs[name] < 0:
             script.keeps_to_slot = False
         elif script is not None and script.keeps_to_slot is None and not self.needs_script_lock(name):
@@ -167,7 +166,7 @@ class _ScriptRun:
         if flags & ScriptFlags.NO_WRITES:
             self._running.read_only = True
         elif self._transaction.refusal:
-            raise ReplyError(self._transaction.refusal.decode("utf-8", "surrogateescape"))
+            raise ReplyError(to_text(self._transaction.refusal))
         elif self._running.read_only:
             raise ReplyError("ERR Can not execute a script with write flag using *_ro command.")
         elif self._running.starved:
@@ -249,6 +248,8 @@ class _ScriptRun:
             return command
         if command.name == "select":
             return self._select(words[1])
+        if self._ctx.sharding.sharded and covers_one_shard(command, words):
+            return ReplyError(f"ERR '{command.word}' inside a script would cover only one of the shards")
         call = Call(command, self._db, self._interpreter.resp3, words)
         if self._ctx.observers.monitors.sessions:
             self._monitored.append(call)
@@ -265,7 +266,7 @@ class _ScriptRun:
                 break
         if command.is_write:
             if transaction.refusal:
-                return ReplyError(transaction.refusal.decode("utf-8", "surrogateescape"))
+                return ReplyError(to_text(transaction.refusal))
             starved = transaction.starved and not running.flags & ScriptFlags.ALLOW_OOM
             if starved and command.denies_oom and not running.wrote:
                 return OutOfMemory()

@@ -4,16 +4,13 @@ A command whose keys lie on several shards runs on one of them, with *copies* of
 only during the command, so its effects are propagated as the values that it leaves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 
 import msgpack
 
 from ....commands.hashes.expired_fields import without_expired
 from ....commands.keys.links import linked_keys
-from ....config.quoting import to_text
 from ....errors import FAULTS, ReplyError
 from ....keyspace.blessings import bless_request
 from ....persist.rdb.faults import RdbFault, SaveError
@@ -24,7 +21,7 @@ from ....state.faults import log_fault
 from ....state.keys.expiration import note_expiry
 from ....state.session import STEPS, Session
 from ....state.sharding.sharding import Gathering
-from ....state.upgrades import require_replicas_for, require_replicas_of_8_12
+from ....utf8 import to_text
 from ....values.timed import TimedCollection
 from ....values.timed_sets import TimedSet
 from .messages import BYTES_MAX, EXPORT, GATHER, INPUT, INSTALL, MERGE, Step, Words
@@ -35,7 +32,7 @@ if TYPE_CHECKING:
     from ....state.context import Context
 
 #: A key's database, its name, its DUMP with its blessing (None if it does not exist) and its expiry.
-Copy: TypeAlias = tuple[int, bytes, bytes | None, int | None]
+type Copy = tuple[int, bytes, bytes | None, int | None]
 
 TOO_LARGE: Final = (
     f"ERR a command cannot copy more than {BYTES_MAX >> 20} MB between shards; give its keys one hash tag"
@@ -178,11 +175,6 @@ class Steps:
         ctx, database = self._ctx, self._ctx.db
         observers, propagation = ctx.observers, ctx.replication.propagation
         copied = {key: (*self._load_value(payload), at) for _, key, payload, at in copies}
-        if any(command and command.is_write for command in (ctx.commands.names.table.get(name) for name, _ in calls)):
-            for value, is_blessed, _ in copied.values():
-                require_replicas_for(ctx, value)
-                if is_blessed:
-                    require_replicas_of_8_12(ctx, "BLESS")
         had_blessings = any(each.blessed for each in ctx.keys.databases.opened)
         # This node may have hidden keys of the same names, in a slot that is arriving or has left.
         hidden = {key: (database.get(key), key in database.blessed, database.expiry(key)) for key in copied}

@@ -3,12 +3,10 @@
 Decoding checks every field against its type hint, with the compiler of the bus, and ignores extra fields.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import fields
 from operator import attrgetter
-from typing import Any, Final, TypeVar, get_args, get_origin
+from typing import Any, Final, get_args, get_origin
 
 import msgpack
 
@@ -16,8 +14,6 @@ from ....cluster.bus.codec import Check, Compiler
 from ....values.corruption import Malformed
 from . import messages as m
 from .messages import Answer, Message, Notice
-
-T = TypeVar("T")
 
 #: The messages in the order of their codes. Each maps to its answer for success, which has the code 0.
 _MESSAGES: Final[dict[type, type]] = {
@@ -139,7 +135,7 @@ def make_packer() -> Callable[[Message | Notice | list[Answer]], bytes]:
     return pack
 
 
-def _decode(read: Callable[[Any], T], data: bytes) -> T:
+def _decode[T](read: Callable[[Any], T], data: bytes) -> T:
     try:
         return read(msgpack.unpackb(data, use_list=False, strict_map_key=False))
     except (ValueError, TypeError) as error:  # msgpack raises TypeError for an unhashable key of a map.
@@ -163,7 +159,7 @@ def decode_answers(data: bytes, kinds: Sequence[type]) -> list[Answer]:
     return _decode(lambda all: [_ANSWER_READERS[kind](each) for kind, each in zip(kinds, all, strict=True)], data)
 
 
-def decode_as(kind: type[T], values: Any) -> T:
+def decode_as[T](kind: type[T], values: Any) -> T:
     """Build a dataclass from the values of its fields, and check their types. Raises Malformed."""
     read: Callable[[Any], T] = _COMPILER.record(kind)[0]
     return _decode(read, msgpack.packb(values))

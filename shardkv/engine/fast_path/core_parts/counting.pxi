@@ -111,6 +111,7 @@ cdef int try_timed_handler(FastPath fast_path, Turn *turn, Request *request) exc
     fast_path.stale |= seconds >= HANDLER_SECONDS_MOST
     if seconds >= fast_path.slow:
         fast_path.observer.record_slow_command(<object>turn.session, cmd.command, words_of(fast_path, request), seconds)
+        reply_after_notices(turn)
     if fast_path.slot_counts is not None and request.key != NULL:
         sent = fast_path.size - before + (stream_end(fast_path) - offset) * len(fast_path.propagation.replicas)
         fast_path.slot_counts.stats.add(request.slot, seconds, request.end - request.start, sent)

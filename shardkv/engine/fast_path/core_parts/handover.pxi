@@ -66,8 +66,16 @@ cdef int spill_blocks(FastPath fast_path, Turn *turn) except -1:
     return 0
 
 
+cdef int reply_after_notices(Turn *turn) except -1:
+    """Keep the replies behind a notice that the slow log has queued for another node (``slow_log_senders``)."""
+    if field_list_size(turn.session, SESSION.out) and (<object>turn.session).names_senders:
+        turn.spilled = True
+    return 0
+
+
 cdef int end_long_call(FastPath fast_path, Turn *turn) except -1:
     """After a handler that may have taken long (``long_calls.pxd``), move a very large reply and advance the time."""
+    reply_after_notices(turn)
     if fast_path.size > turn.first + BLOCKS_FROM:
         spill(fast_path, turn)
     if read_clock(fast_path) - fast_path.began >= HANDLER_SECONDS_MOST:

@@ -45,8 +45,13 @@ cdef long send_message(FastPath fast_path, PyObject *sessions, Word *items, int 
     cdef PyObject *session
     cdef Py_ssize_t place = 0
     cdef list out
+    cdef bint may_be_event = items[count - 2].size and items[count - 2].text[0] == c"_"
+    cdef long skipped = 0
     as_array = as_push = None
     while PyDict_Next(sessions, &place, &session, NULL):
+        if may_be_event and not may_hear(session, items[count - 2], items[count - 1]):
+            skipped += 1
+            continue
         if field_bool(session, SESSION.resp3):
             data = as_push = as_push or encode_message(c">", items, count)
         else:
@@ -59,7 +64,14 @@ cdef long send_message(FastPath fast_path, PyObject *sessions, Word *items, int 
             if not out:  # A session that has output is already due to be sent.
                 fast_path.wake(<object>session)
             out.append(data)
-    return PyDict_GET_SIZE(sessions)
+    return PyDict_GET_SIZE(sessions) - skipped
+
+
+cdef inline bint may_hear(PyObject *session, Word channel, Word payload) except -1:
+    cdef PyObject *user = field_get(session, SESSION.user)
+    if user == Py_None or field_bool(user, UNRESTRICTED):
+        return True
+    return (<object>session).may_hear(channel.text[: channel.size], payload.text[: payload.size])
 
 
 cdef bytes encode_message(char sign, Word *items, int count):

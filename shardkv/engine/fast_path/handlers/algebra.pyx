@@ -1,6 +1,7 @@
 """Handlers for unions, intersections and differences of small sets and sorted sets.
 
-Large operands are left to the Python commands, whose time is measured for the slow log.
+Large operands are left to the Python commands, whose time is measured for the slow log. The exception is the size of
+an intersection, which needs no table of members.
 """
 
 from cpython.mem cimport PyMem_Calloc, PyMem_Free, PyMem_Malloc
@@ -15,6 +16,7 @@ from ..core cimport FastPath
 from ..doubles cimport add_reply_double, parse_double
 from .elements cimport ElementText, OpenCollection, count_of, find_key, is_large, open_collection
 from ..keyspace cimport count_hit
+from .long_calls cimport begin_call, end_call
 from ..output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_number
 from ..requests cimport Request, Word, clear_requests, is_word, parse_integer, word
 
@@ -47,16 +49,18 @@ cdef struct Query:
     bint scored  #: The operands are sorted sets.
     Aggregate aggregate
     bint with_scores
+    long long limit  #: The argument of LIMIT, or 0.
 
 ctypedef int (*Comparison)(const void *, const void *) noexcept nogil
 
 
-cdef int combine(FastPath fast_path, Word *names, Query *query) except -1:
+cdef int combine(FastPath fast_path, Request *request, Word *names, Query *query) except -1:
     """Reply with the result for the keys with these names."""
     cdef Request[FEW_KEYS] few_keys
     cdef Operand[FEW_KEYS] few_operands
     cdef Request *keys = few_keys
     cdef Table table
+    cdef double started = -1
     cdef int i
     query.operands, table.members = few_operands, NULL
     if query.count <= FEW_KEYS:
@@ -71,16 +75,21 @@ cdef int combine(FastPath fast_path, Word *names, Query *query) except -1:
             return FALLBACK
         if query.operation != DIFFERENCE and (query.scored or query.operation != UNION):
             sort_by_size(query)
-        if is_slow(query):
+        if query.operation == INTERSECTION_SIZE and can_search_others(query):
+            started = begin_call(fast_path, query.operands[0].size * query.count)
+            allocate_table(&table, 0)
+            add_reply_integer(fast_path, count_common(query, &table))
+        elif is_slow(query):
             return FALLBACK
-        allocate_table(&table, query.total if query.operation == UNION else query.operands[0].size)
-        add_reply_members(fast_path, query, table.members, evaluate(query, &table))
+        else:
+            allocate_table(&table, query.total if query.operation == UNION else query.operands[0].size)
+            add_reply_members(fast_path, query, table.members, evaluate(query, &table))
         for i in range(query.count):
             if keys[i].value == NULL:
                 fast_path.misses += 1
             else:
                 count_hit(fast_path, &keys[i])
-        return DONE
+        return end_call(fast_path, request, started)
     finally:
         PyMem_Free(table.members)
         for i in range(query.count):
@@ -129,6 +138,36 @@ cdef bint is_slow(Query *query) noexcept:
     if query.operation == UNION:
         return query.total > MAX_MEMBERS + allowance
     return first > MAX_MEMBERS or first * query.count > MAX_LOOKUPS + allowance
+
+
+# ---- the size of an intersection
+
+cdef bint can_search_others(Query *query) noexcept:
+    """Whether the smallest operand has members, and no other one is a listpack, in which a search is slow."""
+    cdef int i
+    if not query.operands[0].size:
+        return False
+    for i in range(1, query.count):
+        if has_listpack(&query.operands[i].opened):
+            return False
+    return True
+
+
+cdef Py_ssize_t count_common(Query *query, Table *table) noexcept:
+    """Count the members of the first operand that all others have, up to the limit. The table stays empty."""
+    cdef Cursor cursor = cursor_of(&query.operands[0].opened)
+    cdef Py_ssize_t common = 0
+    cdef int i
+    for _ in range(query.operands[0].size):
+        member = read_next(&cursor, table, query.scored)
+        for i in range(1, query.count):
+            if not find_key(&query.operands[i].opened, &member.name, NULL):
+                break
+        else:
+            common += 1
+            if common == query.limit:
+                break
+    return common
 
 
 # ---- the result
@@ -216,7 +255,7 @@ cdef int compare_members(const Member *one, const Member *other) noexcept nogil:
 cdef int add_reply_members(FastPath fast_path, Query *query, Member *members, int count) except -1:
     cdef int i
     if query.operation == INTERSECTION_SIZE:
-        return add_reply_integer(fast_path, count)
+        return add_reply_integer(fast_path, min(count, query.limit) if query.limit else count)
     if query.scored:
         qsort(members, count, sizeof(Member), <Comparison>compare_members)
     if fast_path.resp3:
@@ -236,7 +275,8 @@ cdef int add_reply_members(FastPath fast_path, Query *query, Member *members, in
 
 cdef inline Query new_query(Operation operation, bint scored) noexcept:
     return Query(
-        operation, count=0, operands=NULL, total=0, weights=NULL, scored=scored, aggregate=SUM, with_scores=False
+        operation, count=0, operands=NULL, total=0, weights=NULL, scored=scored, aggregate=SUM, with_scores=False,
+        limit=0,
     )
 
 
@@ -251,7 +291,7 @@ cdef bint parse_key_count(Request *request, Query *query) noexcept:
 cdef int combine_sets(FastPath fast_path, Request *request, Operation operation) except -1:
     cdef Query query = new_query(operation, scored=False)
     query.count = request.count - 1
-    return combine(fast_path, &request.word[1], &query)
+    return combine(fast_path, request, &request.word[1], &query)
 
 
 cdef int sunion(FastPath fast_path, Request *request) except -1:
@@ -266,12 +306,27 @@ cdef int sdiff(FastPath fast_path, Request *request) except -1:
     return combine_sets(fast_path, request, DIFFERENCE)
 
 
-cdef int sintercard(FastPath fast_path, Request *request) except -1:
-    """Handle SINTERCARD without LIMIT."""
-    cdef Query query = new_query(INTERSECTION_SIZE, scored=False)
-    if not parse_key_count(request, &query) or request.count != query.count + 2:
+cdef int count_intersection(FastPath fast_path, Request *request, bint scored) except -1:
+    cdef Query query = new_query(INTERSECTION_SIZE, scored)
+    if not parse_key_count(request, &query):
         return FALLBACK
-    return combine(fast_path, &request.word[2], &query)
+    cdef int at = query.count + 2
+    if at < request.count and not (
+        at + 2 == request.count
+        and is_word(&request.word[at], b"LIMIT", 5)
+        and parse_integer(&request.word[at + 1], &query.limit)
+        and query.limit >= 0
+    ):
+        return FALLBACK
+    return combine(fast_path, request, &request.word[2], &query)
+
+
+cdef int sintercard(FastPath fast_path, Request *request) except -1:
+    return count_intersection(fast_path, request, scored=False)
+
+
+cdef int zintercard(FastPath fast_path, Request *request) except -1:
+    return count_intersection(fast_path, request, scored=True)
 
 
 cdef bint parse_aggregate(Word *name, Query *query) noexcept:
@@ -308,7 +363,7 @@ cdef int combine_sorted_sets(FastPath fast_path, Request *request, Operation ope
         else:
             return FALLBACK
         at += 1
-    return combine(fast_path, &request.word[2], &query)
+    return combine(fast_path, request, &request.word[2], &query)
 
 
 cdef int zunion(FastPath fast_path, Request *request) except -1:
@@ -331,4 +386,5 @@ def install(FastPath fast_path):
     fast_path.add_handler("sintercard", sintercard)
     fast_path.add_handler("zunion", zunion)
     fast_path.add_handler("zinter", zinter)
+    fast_path.add_handler("zintercard", zintercard)
     fast_path.add_handler("zdiff", zdiff)

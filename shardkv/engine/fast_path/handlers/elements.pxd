@@ -27,6 +27,7 @@ cdef struct ElementText:  #: An element as text.
     char[DIGITS_MAX] digits
 
 
+cdef void open_object(PyObject *value, OpenCollection *opened) noexcept
 cdef bint open_collection(Request *request, int family, OpenCollection *opened) noexcept
 cdef bint open_to_edit(Request *request, int family, OpenCollection *opened) noexcept
 cdef int create_collection(FastPath fast_path, Request *request, int family, int kind, OpenCollection *opened) except -1

@@ -84,6 +84,10 @@ cdef class Bundle:
     cdef list parts, requests
     cdef Bundle other  #: The next bundle for the same node, or None.
 
+    def sender_of(self, Py_ssize_t place):
+        """Return the session that has sent one of the requests, until the replies are taken."""
+        return (<Part>self.parts[place]).run.session
+
     def take_replies(self, list replies, bint sent):
         """Take the replies that have arrived. ``sent``: the other requests may have reached the node.
 
@@ -311,7 +315,8 @@ cdef class Forwarding:
         for bundle in bundles.values():
             while bundle is not None:
                 carry(
-                    bundle.node, bundle.resp3, bundle.database, bundle.requests, bundle.repeatable, bundle.take_replies
+                    bundle.node, bundle.resp3, bundle.database, bundle.requests, bundle.repeatable, bundle.sender_of,
+                    bundle.take_replies,
                 )
                 bundle = bundle.other
 

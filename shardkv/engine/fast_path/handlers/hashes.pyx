@@ -1,25 +1,31 @@
-"""Handlers for hashes. A hash is left to the Python commands if a field has expired, or if it is large and has
-expiries."""
+"""Handlers for hashes. A hash is left to the Python commands if a field has expired."""
 
+from cpython.object cimport PyObject
+from libc.math cimport isnan
 from libc.stdint cimport int64_t, uint8_t
+from libc.string cimport memmove
 
+from ....commands.hashes.expiry import LATEST
 from ....keyspace.table.compact cimport AS_OBJECT
 from ....resp.long_doubles import sum_of
 from ....values.compact_buckets cimport AS_BYTES, CompactBuckets
+from ....values.deadlines import Deadlines
 from ....values.fields cimport ObjectField, field_get, object_field
 from ....values.hashes import RECORD_BYTES_MAX, RECORD_FIELDS_MAX, HashValue
 from ....values.pack_format cimport *
 from ....values.pack_kernels cimport CompactEncoding
 from ..borrowed cimport Py_None, Py_XDECREF
 from ..core cimport FastPath
+from .effects cimport propagate_effects
 from .elements cimport (
     ElementText, OpenCollection, add_reply_random, add_reply_rows, are_distinct, as_text, count_of, create_collection,
-    encode, end_edit, find_key, insert_words, is_large, open_collection, open_to_edit, remove_keys,
+    encode, end_edit, find_key, insert_words, is_large, open_collection, open_object, open_to_edit, remove_keys,
 )
 from ..keyspace cimport count_hit, count_miss, record_access, record_lookup
 from .long_calls cimport begin_call, end_call
 from ..output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
-from ..requests cimport Request, Word, parse_integer, word
+from ..requests cimport Request, Word, is_word, parse_integer, word, write_digits
+from .zsets cimport Member, find_member, lowest_score, put, remove_member
 
 cdef ObjectField TIMES = object_field(HashValue, b"_times", b"Deadlines | None")
 cdef long RECORD_FIELDS = RECORD_FIELDS_MAX, RECORD_BYTES = RECORD_BYTES_MAX
@@ -31,11 +37,28 @@ cdef enum Found:
     MISSING, PRESENT, UNKNOWN
 
 
-cdef bint has_no_expired_field(FastPath fast_path, OpenCollection *opened) noexcept:
-    """Whether it is certain that no field of the hash has expired."""
-    if is_large(opened):
-        return field_get(opened.value, TIMES) == Py_None
-    cdef int64_t soonest = soonest_time(opened.kind, opened.compact.start) if opened.kind == AS_TIMED_HASH else 0
+include "hash_parts/deadlines.pxi"
+
+
+cdef inline PyObject *times_of(OpenCollection *opened) noexcept:
+    """Return the ``Deadlines`` of a large hash, or None."""
+    return field_get(opened.value, TIMES)
+
+
+cdef inline bint is_timed(OpenCollection *opened) noexcept:
+    """Whether a field was ever given a time."""
+    return times_of(opened) != Py_None if is_large(opened) else opened.kind == AS_TIMED_HASH
+
+
+cdef inline int64_t next_expiry(OpenCollection *opened) noexcept:
+    """Return the time at which the next field expires, or 0."""
+    if not is_timed(opened):
+        return 0
+    return next_deadline(times_of(opened)) if is_large(opened) else soonest_time(opened.kind, opened.compact.start)
+
+
+cdef inline bint has_no_expired_field(FastPath fast_path, OpenCollection *opened) noexcept:
+    cdef int64_t soonest = next_expiry(opened)
     return not soonest or soonest >= fast_path.now
 
 
@@ -93,23 +116,30 @@ cdef int hlen(FastPath fast_path, Request *request) except -1:
     )
 
 
-cdef int hmget(FastPath fast_path, Request *request) except -1:
-    cdef OpenCollection opened
+cdef int add_reply_values(
+    FastPath fast_path, Request *request, OpenCollection *opened, Word *fields, int count
+) except -1:
+    """Reply with the values of some fields. ``opened`` is not used if the key does not exist."""
     cdef ElementText value
     cdef int i
+    add_reply_number(fast_path, c"*", count)
+    for i in range(count):
+        if request.value != NULL and find_key(opened, &fields[i], &value):
+            add_reply_bulk(fast_path, value.word.text, value.word.size)
+        else:
+            add_reply_nil(fast_path)
+    return DONE
+
+
+cdef int hmget(FastPath fast_path, Request *request) except -1:
+    cdef OpenCollection opened
     if not (
         count_miss(fast_path) if request.value == NULL else open_hash(fast_path, request, &opened) and count_hit(
             fast_path, request
         )
     ):
         return FALLBACK
-    add_reply_number(fast_path, c"*", request.count - 2)
-    for i in range(2, request.count):
-        if request.value != NULL and find_key(&opened, &request.word[i], &value):
-            add_reply_bulk(fast_path, value.word.text, value.word.size)
-        else:
-            add_reply_nil(fast_path)
-    return DONE
+    return add_reply_values(fast_path, request, &opened, &request.word[2], request.count - 2)
 
 
 cdef int add_reply_hash(FastPath fast_path, Request *request, bint keys, bint values) except -1:
@@ -164,6 +194,15 @@ cdef int kind_for(FastPath fast_path, int kind, Py_ssize_t rows, Py_ssize_t size
     )
 
 
+cdef inline void set_kind(Request *request, OpenCollection *opened, int kind) noexcept:
+    """Record another compact encoding for a hash. ``request.entry`` must be current."""
+    opened.kind = kind
+    if opened.value == NULL:
+        request.entry.kind = kind
+    else:
+        (<CompactEncoding>opened.data).kind = kind
+
+
 cdef bint open_to_add(FastPath fast_path, Request *request, OpenCollection *opened, Word *words, int count) except -1:
     """Open or create the hash that is to take these pairs. Return False, with nothing changed, if its encoding may
     change."""
@@ -184,11 +223,7 @@ cdef bint open_to_add(FastPath fast_path, Request *request, OpenCollection *open
         return rows + count // 2 <= fast_path.hash_most or (
             count == 2 and rows <= fast_path.hash_most and find_key(opened, words, NULL)
         )
-    opened.kind = kind
-    if opened.value == NULL:
-        request.entry.kind = kind
-    else:
-        (<CompactEncoding>opened.data).kind = kind
+    set_kind(request, opened, kind)
     return True
 
 
@@ -199,6 +234,8 @@ cdef bint put_field(OpenCollection *opened, Word *pair, bint keep_time) except -
     if is_large(opened):
         before = (<CompactBuckets>opened.data).count
         (<CompactBuckets>opened.data).store(as_text(pair), AS_BYTES, as_text(pair + 1))
+        if is_timed(opened) and not keep_time:
+            drop_deadline(times_of(opened), pair)
         return (<CompactBuckets>opened.data).count > before
     encode(&row[0], pair)
     encode(&row[1], pair + 1)
@@ -312,7 +349,7 @@ cdef int hincrbyfloat(FastPath fast_path, Request *request) except -1:
     cdef ElementText value
     value.word = word(b"0", 1)
     if request.value != NULL:
-        if not open_hash(fast_path, request, &opened) or opened.kind == AS_TIMED_HASH:
+        if not open_hash(fast_path, request, &opened) or is_timed(&opened):
             return FALLBACK
         find_key(&opened, &request.word[2], &value)
     cdef bytes total = sum_of(value.word.text[: value.word.size], request.word[3].text[: request.word[3].size])
@@ -327,14 +364,19 @@ cdef int hincrbyfloat(FastPath fast_path, Request *request) except -1:
 
 
 cdef int hdel(FastPath fast_path, Request *request) except -1:
+    """Handle HDEL, except in a large hash that has had times."""
     cdef OpenCollection opened
     if request.value == NULL:
         return add_reply_integer(fast_path, 0)
     return (
         open_to_edit(request, AS_HASH, &opened)
+        and not (is_large(&opened) and is_timed(&opened))
         and has_no_expired_field(fast_path, &opened)
         and remove_keys(fast_path, request, &opened)
     )
+
+
+include "hash_parts/expiry.pxi"
 
 
 def install(FastPath fast_path):
@@ -354,4 +396,10 @@ def install(FastPath fast_path):
     fast_path.add_entry_handler("hincrbyfloat", hincrbyfloat)
     fast_path.add_entry_handler("hdel", hdel)
     fast_path.add_entry_handler("hrandfield", hrandfield)
+    fast_path.add_entry_handler("hexpire", hexpire)
+    fast_path.add_entry_handler("hpexpire", hpexpire)
+    fast_path.add_entry_handler("hexpireat", hexpireat)
+    fast_path.add_entry_handler("hpexpireat", hpexpireat)
+    fast_path.add_entry_handler("hgetex", hgetex)
+    fast_path.add_entry_handler("hsetex", hsetex)
     fast_path.add_entry_handler("himport|set", himport_set)

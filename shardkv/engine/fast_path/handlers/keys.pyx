@@ -9,12 +9,15 @@ from libc.string cimport memchr
 from ....keyspace.database import Database
 from ....keyspace.slot_tables import NO_SLOTS
 from ....keyspace.table.compact cimport (
-    AS_OBJECT, CELL_EXPIRES, Bucket, Entry, KeyTable, entry_of, expiry_of, key_of, key_size_of, prefetch_bucket,
+    AS_OBJECT, CELL_EXPIRES, Bucket, Entry, KeyTable, entry_of, expiry_of, key_of, key_size_of, object_of,
+    prefetch_bucket,
 )
 from ....persist.rdb.payload import SHORT_STRING, dump_short_string
+from ....state.session import Session
 from ....values import packs
 from ....values.fields cimport (
-    BytearrayField, DictField, bytearray_field, dict_field, field_bytearray, field_dict_size,
+    BoolField, BytearrayField, DictField, bool_field, bytearray_field, dict_field, field_bool, field_bytearray,
+    field_dict_size,
 )
 from ....values.stored import type_name
 from ...cluster.migration.restore_asking import ordinary_value
@@ -23,18 +26,24 @@ from ..keyspace cimport KEYS_MAX, is_reported, record_access, record_lookup, tab
 from .many_keys cimport drop_keys, make_keys, seek_keys
 from ..output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_number
 from ..requests cimport Request, Word, clear_requests, is_word, new_request, parse_integer, word, write_digits
+from .streams.entries cimport insert_header
 
 cdef Py_ssize_t FOOTER = 10  #: The bytes of the version and the checksum in a DUMP payload.
 cdef long long LATEST_EXPIRY = LLONG_MAX // 4
 cdef BytearrayField OCCUPIED = bytearray_field(Database, b"_occupied", b"bytearray")
 cdef bytearray UNALLOCATED = NO_SLOTS
 cdef DictField HIDDEN = dict_field(Database, b"hidden", b"dict[int, None]")
+cdef BoolField RESTRICTED = bool_field(Session, b"restricted", b"bool")
 cdef dict TYPES = {
     packs.LIST: b"+list\r\n",
     packs.ZSET: b"+zset\r\n",
     **dict.fromkeys((packs.SET, packs.INTSET, packs.TIMED_SET), b"+set\r\n"),
     **dict.fromkeys((packs.HASH, packs.RECORD, packs.TIMED_HASH), b"+hash\r\n"),
 }
+#: For the name of a type, a bit for each kind of embedded value that has this type.
+cdef dict EMBEDDED_KINDS = {b"string": (1 << <int>AS_OBJECT) - 1}
+for kind, reply in TYPES.items():
+    EMBEDDED_KINDS[reply.strip(b"+\r\n")] = EMBEDDED_KINDS.get(reply.strip(b"+\r\n"), 0) | 1 << kind
 
 cdef enum:
     SLOTS = 16384
@@ -245,8 +254,34 @@ cdef bint has_no_expired_key(FastPath fast_path, Bucket *bucket) noexcept:
     return True
 
 
+cdef inline bint hides_keys(FastPath fast_path) except -1:
+    return field_bool(fast_path.session, RESTRICTED) and not (<object>fast_path.session).sees_every_key
+
+
+cdef int add_reply_keys_of_type(FastPath fast_path, Bucket **buckets, int count, bytes name) except -1:
+    """Reply with the keys of these buckets whose type has this name, which is ASCII in lower case."""
+    cdef size_t before = fast_path.size
+    cdef unsigned int kinds = EMBEDDED_KINDS.get(name, 0)
+    cdef str text = name.decode()
+    cdef Entry *entry
+    cdef Py_ssize_t place, found = 0
+    cdef int i
+    for i in range(count):
+        for place in range(buckets[i].capacity):
+            entry = entry_of(buckets[i].cells[place])
+            if entry == NULL:
+                continue
+            if kinds >> entry.kind & 1 or (
+                entry.kind == AS_OBJECT and type_name(<object>object_of(entry)).lower() == text
+            ):
+                add_reply_bulk(fast_path, key_of(entry), key_size_of(entry))
+                found += 1
+    return insert_header(fast_path, before, c"*", found)
+
+
 cdef int scan(FastPath fast_path, Request *request) except -1:
-    """Handle SCAN of whole slots, without filters."""
+    """Handle SCAN of whole slots, without MATCH."""
+    cdef bytes wanted_type = None
     cdef bytearray flags = field_bytearray(fast_path.db, OCCUPIED)
     if flags is UNALLOCATED:
         flags = (<object>fast_path.db).occupied
@@ -259,12 +294,21 @@ cdef int scan(FastPath fast_path, Request *request) except -1:
     cdef KeyTable table
     cdef Entry *entry
     cdef char[24] cursor
-    if fast_path.routing or field_dict_size(fast_path.db, HIDDEN):
+    if fast_path.routing or field_dict_size(fast_path.db, HIDDEN) or hides_keys(fast_path):
         return FALLBACK
-    if request.count != 2 and (request.count != 4 or not is_word(&request.word[2], b"COUNT", 5)):
+    if request.count & 1:
         return FALLBACK
-    if request.count == 4 and (not parse_integer(&request.word[3], &wanted) or not 0 < wanted <= SCAN_COUNT_MOST):
-        return FALLBACK
+    for i in range(2, request.count, 2):
+        if is_word(&request.word[i], b"TYPE", 4):
+            wanted_type = request.word[i + 1].text[: request.word[i + 1].size].lower()
+            if not wanted_type.isascii():
+                return FALLBACK
+        elif not (
+            is_word(&request.word[i], b"COUNT", 5)
+            and parse_integer(&request.word[i + 1], &wanted)
+            and 0 < wanted <= SCAN_COUNT_MOST
+        ):
+            return FALLBACK
     if not parse_integer(&request.word[1], &slot) or not 0 <= slot < SLOTS:
         return FALLBACK
     while met < wanted and passed < SCAN_SLOTS_MOST:
@@ -286,6 +330,8 @@ cdef int scan(FastPath fast_path, Request *request) except -1:
             break
     add_reply(fast_path, b"*2\r\n", 4)
     add_reply_bulk(fast_path, cursor, write_digits(cursor, slot) - cursor)
+    if wanted_type is not None:
+        return add_reply_keys_of_type(fast_path, buckets, passed, wanted_type)
     add_reply_number(fast_path, c"*", met)
     for i in range(passed):
         for place in range(buckets[i].capacity):
@@ -301,7 +347,7 @@ cdef int randomkey(FastPath fast_path, Request *request) except -1:
     cdef KeyTable table
     cdef int attempt
     live = (<object>fast_path.db).live
-    if fast_path.routing or not live or field_dict_size(fast_path.db, HIDDEN):
+    if fast_path.routing or not live or field_dict_size(fast_path.db, HIDDEN) or hides_keys(fast_path):
         return FALLBACK
     rng = fast_path.engine.rng
     random = rng.random

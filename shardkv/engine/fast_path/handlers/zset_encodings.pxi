@@ -20,6 +20,15 @@ cdef Member find_member(OpenCollection *opened, Word *name) noexcept:
     return member
 
 
+cdef double lowest_score(OpenCollection *opened) noexcept:
+    """Return the score of the first entry. The sorted set must not be empty."""
+    cdef int block, place
+    if not is_large(opened):
+        return element_score(next_element(pack_first(opened.compact.start)))
+    place = (<Order>order_of(opened)).place_of(0, &block)
+    return (<Order>order_of(opened)).blocks[block].score[place]
+
+
 cdef Py_ssize_t rank_of(OpenCollection *opened, double score, Word name) noexcept:
     """Return the number of entries that sort before this score and name."""
     cdef Py_ssize_t rank

@@ -36,12 +36,6 @@ cdef double WEST = LONGITUDES[0], EAST = LONGITUDES[1], SOUTH = LATITUDES[0], NO
 cdef enum:
     SCORES_KEPT = 256  #: A ZADD with more scores parses them again after it has checked them all.
 
-cdef struct Member:  #: The result of ``find_member``.
-    Word *name
-    double score  #: The score, or NaN if there is no such member.
-    uint8_t *row  #: The member's row, if the sorted set is compact.
-    Py_ssize_t rank  #: The member's rank, if the sorted set is compact.
-
 
 include "zset_encodings.pxi"
 

@@ -1,9 +1,7 @@
 """The BF commands."""
 
-from __future__ import annotations
-
 from functools import partial
-from typing import Final, TypeAlias
+from typing import Final
 
 from ....declaration.grammar import double, flag, integer, maybe, one_of, value
 from ....module import Context, Malformed, ReplyError
@@ -18,7 +16,7 @@ from .layer import Layer
 from .value import BloomFilter
 
 #: Error rate, capacity, expansion, and whether the filter grows.
-Shape: TypeAlias = tuple[float, int, int, bool]
+type Shape = tuple[float, int, int, bool]
 
 _EXPANSION: Final = maybe(integer("expansion", token="EXPANSION"))
 _NONSCALING: Final = maybe(flag("NONSCALING"))

@@ -1,7 +1,5 @@
 """The CMS commands."""
 
-from __future__ import annotations
-
 from array import array
 from math import ceil, log10
 from typing import Final
@@ -11,7 +9,6 @@ from ....declaration.grammar import double, integer, key, maybe
 from ....module import Context, ReplyError
 from ....resp.numbers import parse_int_or
 from ....resp.replies import OK, Reply
-from ....state.upgrades import require_replicas_of_8_12
 from .. import requests
 from ..declaration import INCREMENTS, ITEMS, READ_KEY, WRITE_KEY, command
 from ..limits import MAX_COUNT, MAX_DEPTH, MAX_UINT32
@@ -39,7 +36,6 @@ def _cell_size(ctx: Context, options: list[bytes]) -> int:
     error = "CMS: CELL_SIZE must be 1, 2, 4 or 8"
     if (size := parse_int_or(options[1], error)) not in TYPECODES:
         raise ReplyError(error)
-    require_replicas_of_8_12(ctx, "CELL_SIZE")
     return size
 
 
@@ -91,8 +87,6 @@ def incrby(ctx: Context, words: list[bytes]) -> Reply:
         raise ctx.command.arity_error()
     sketch = ctx.edit(words[1], CountMinSketch) or _read(ctx, words[1])  # Redis counts a missing key as a miss
     increments = [parse_int_or(word, "CMS: Cannot parse number") for word in words[3::2]]
-    if min(increments) < 0:
-        require_replicas_of_8_12(ctx, "negative increments")
     counts = [_add(sketch, item, increment) for item, increment in zip(words[2::2], increments, strict=True)]
     ctx.touch(words[1], None)
     return counts

@@ -1,17 +1,15 @@
 """Rows in batches, stored by column, so that stages loop over plain lists."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from itertools import repeat
 from math import isnan
-from typing import Final, TypeAlias
+from typing import Final
 
 from ..expressions.values import Value
 from . import loops
 
 #: Properties have names in bytes. Columns for internal use have names in str, which no request can refer to.
-Name: TypeAlias = bytes | str
+type Name = bytes | str
 
 #: The most rows that a stage is asked for at once.
 BATCH: Final = 1024

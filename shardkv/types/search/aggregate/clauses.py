@@ -1,10 +1,8 @@
 """Reads the clauses that FT.AGGREGATE and FT.HYBRID share: LOAD, APPLY, FILTER, GROUPBY, SORTBY, LIMIT, WITHCURSOR."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from shardkv.module import ReplyError
 
@@ -49,7 +47,7 @@ class Paging:
     max_idle: int
 
 
-Step: TypeAlias = Loading | Arranging | Apply | Filter | Group
+type Step = Loading | Arranging | Apply | Filter | Group
 
 
 @dataclass

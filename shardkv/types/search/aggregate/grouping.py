@@ -1,7 +1,5 @@
 """GROUPBY."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from itertools import islice, product
@@ -83,7 +81,7 @@ class Group(Collector):
                     new[key] = self._group_of((key,) if len(self.names) == 1 else key, batch, at)
                     if len(new) % _NEW_GROUPS_PER_SLICE == 0:
                         yield
-            yield from self._reduce(list(map(new.get, keys, known)), batch)
+            yield from self._reduce(list(map(new.get, keys, known, strict=False)), batch)
         else:
             pairs = ((at, key) for at, row in enumerate(batch.rows(self.names)) for key in _combinations(row))
             while some := list(islice(pairs, BATCH)):

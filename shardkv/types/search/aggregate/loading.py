@@ -1,11 +1,9 @@
 """The stages that read the index and the keys. In a cluster they always run on the shards."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from operator import attrgetter, methodcaller
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from pyroaring import BitMap
 
@@ -30,7 +28,7 @@ _FEW_FIELDS: Final = 16
 _LOADS_PER_SLICE: Final = 128
 _VALUES_PER_BATCH: Final = 64 * BATCH
 
-_Reader: TypeAlias = Callable[[Source], Any]
+type _Reader = Callable[[Source], Any]
 
 
 class Matching(Origin):
@@ -57,6 +55,7 @@ class Matching(Origin):
         span = BitMap()  # much cheaper than a slice of the bitmap
         span.add_range(matches.ids[self._read], matches.ids[min(self._read + wanted, self.found) - 1] + 1)
         ids = matches.ids & span
+        index.check_kept(ids)
         for doc in () if len(index.keys) == index.last_id else ids - index.live:
             if index.retired.get(doc) not in index.ids:  # deleted, not just written again
                 ids.remove(doc)
@@ -100,6 +99,7 @@ class Load(Transform):
 
     def _transform(self, batch: Batch) -> Steps[Batch]:
         index, docs = self._index, batch.columns[DOCUMENT]
+        index.check_kept(docs)
         for name in self.sortables:
             batch.columns[name] = index.columns[name].values(docs)
         if any(loops.has_none(batch.columns[name]) for name in self.sortables) and loops.has_none(
@@ -115,6 +115,7 @@ class Load(Transform):
             return batch
         rows = yield from self._rows(map(index.open, batch.columns[DOCUMENT]))
         if None in rows:
+            index.check_kept(docs)
             batch = batch.select([at for at, row in enumerate(rows) if row])
         batch.columns |= Batch.of_rows(list(self._readers), list(filter(None, rows))).columns
         yield

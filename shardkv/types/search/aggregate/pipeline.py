@@ -1,7 +1,5 @@
 """A running plan: reads its rows within the time limit and formats them for replies."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Final
 
@@ -76,6 +74,7 @@ class Pipeline:
             if count > 0 and self.last.streams and self._timer.expired():
                 break
             yield
+        self.plan.index.check_open()
         return found
 
     def encoded_rows(self, count: float, *, resp3: bool, wrapped: bool) -> Steps[tuple[int, list[bytes]]]:

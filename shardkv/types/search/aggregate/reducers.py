@@ -1,7 +1,5 @@
 """The reducers of GROUPBY. Each holds one state per group; states are plain data that shards can send and merge."""
 
-from __future__ import annotations
-
 import math
 from abc import ABC, abstractmethod
 from array import array
@@ -293,7 +291,7 @@ class _Sketch(Reducer):
             registers[digest[0]] = max(registers[digest[0]], 57 - int.from_bytes(digest[1:]).bit_length())
 
     def merged(self, state: bytearray, other: bytes) -> bytearray:
-        return bytearray(map(max, state, other))
+        return bytearray(map(max, state, other, strict=False))
 
     def result(self, state: bytearray) -> Value:
         return _HLL_HEADER + state

@@ -1,7 +1,5 @@
 """FT.AGGREGATE and FT.HYBRID requests as plans. In a cluster, the asked node and each shard build the same plan."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -12,7 +10,7 @@ from ..options import SearchOptions
 from ..query.nodes import Knn, distance_names
 from ..query.options import QueryOptions
 from ..query.parser import parse_query
-from ..service import open_index
+from ..service import open_for_query
 from .clauses import Clauses, Loading, Paging
 from .fusion import Candidates, Fuse
 from .hybrid_request import HybridRequest
@@ -32,7 +30,7 @@ class Request(NamedTuple):
 
 def aggregate_request(ctx: Context, words: Sequence[bytes], settings: SearchOptions) -> Steps[Request]:
     """The plan of FT.AGGREGATE."""
-    index, args = open_index(ctx, words[1]), Arguments(words, 2)
+    index, args = open_for_query(ctx, words[1]), Arguments(words, 2)
     text = args.required("No query string provided")
     options, clauses, flags = QueryOptions(settings), Clauses(settings, ctx.rng.random), set()
     while args:
@@ -76,7 +74,7 @@ def hybrid_request(
     ctx: Context, words: Sequence[bytes], settings: SearchOptions, only: str | None = None
 ) -> Steps[Request]:
     """The plan of FT.HYBRID; see Fuse for ``only``."""
-    index = open_index(ctx, words[1], f"No such index {shown(words[1])}")
+    index = open_for_query(ctx, words[1], f"No such index {shown(words[1])}")
     request = HybridRequest(words, settings, ctx.rng.random)
     yield from request.read_rest()
     request.options.check_format(index.schema, ctx.resp3)

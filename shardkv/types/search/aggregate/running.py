@@ -1,7 +1,5 @@
 """Runs FT.AGGREGATE and FT.HYBRID, for a client or for the node that coordinates a cluster's shards."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import chain
 from math import inf
@@ -93,9 +91,9 @@ def _as_search(request: Request) -> list[bytes]:
 
 def answer_coordinator(ctx: Context, words: list[bytes], profile: Profile | None = None) -> Steps[Reply]:
     """This shard's reply to the request that ``_start`` sends. The coordinator's defaults replace this node's."""
-    args, settings = Arguments(words, 2), SearchOptions()
-    for option in SearchOptions.options.values():
-        settings.assign(option, getattr(ctx.options(SearchOptions), option.attribute))
+    args, settings, own = Arguments(words, 2), SearchOptions(), ctx.options(SearchOptions)
+    for option in filter(own.is_given, SearchOptions.options.values()):
+        settings.give(option, getattr(own, option.attribute))
     settings.set(
         [(name, args.word()) for name in (b"search-default-dialect", b"search-timeout", b"search-default-scorer")]
     )

@@ -10,11 +10,9 @@ The replica of the only shard answers by itself for READONLY clients, in MULTI a
 its primary is unreachable or refuses. Otherwise it asks the primary.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import wraps
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from msgpack import packb, unpackb
 
@@ -29,7 +27,7 @@ from ..declaration import READS, WRITES, module
 from ..dictionaries import Dictionaries
 from ..service import Indexes
 
-Body: TypeAlias = Callable[[Context, list[bytes]], Reply]
+type Body = Callable[[Context, list[bytes]], Reply]
 
 _DEFINE: Final = b"_FT.DEFINE"
 #: For the body of each command that changes definitions, the function that changes them on this node only.
@@ -107,7 +105,7 @@ def _requests(ctx: Context) -> list[list[bytes]]:
 
 @_between_nodes("_FT.DEFINITIONS", READS, 1, lambda words: ("ft.info", "ft.syndump", "ft.dictdump"))
 def definitions(ctx: Context, words: list[bytes]) -> Reply:
-    """Returns the requests that recreate this node's search definitions, for imports and versions before 0.4.0."""
+    """Returns the requests that recreate this node's search definitions, for imports."""
     return packb(_requests(ctx))
 
 

@@ -1,7 +1,5 @@
 """FT.CONFIG: the ``search-*`` options under their names from before Redis 8."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from shardkv.config.kinds import BadValue
@@ -9,6 +7,7 @@ from shardkv.config.schema import IMMUTABLE
 from shardkv.declaration.grammar import flag, maybe, one_of, value
 from shardkv.module import OK, Context, Flag, Integer, Option, ReplyError, Simple
 from shardkv.resp.replies import Reply
+from shardkv.utf8 import to_bytes
 
 from ....module import Reach
 from ..arguments import MISSING, NOT_CONVERTIBLE, OUT_OF_BOUNDS, shown, to_integer
@@ -62,7 +61,7 @@ def config(ctx: Context, words: list[bytes]) -> Reply:
             raise ReplyError("Not modifiable at runtime")
         if len(words) < 4:
             raise ReplyError(MISSING)
-        settings.assign(_OPTIONS[name], _parsed(name, _OPTIONS[name], words[3]))
+        settings.give(_OPTIONS[name], _parsed(name, _OPTIONS[name], words[3]))
         return OK if len(words) == 4 else Simple("EXCESSARGS")
     values = {Simple(each): _text(settings, each) for each in (*_OPTIONS, *_FIXED) if name in ("*", each)}
     if action == b"GET":
@@ -85,9 +84,7 @@ def _text(settings: SearchOptions, name: str) -> bytes | None:
     value = getattr(settings, _OPTIONS[name].attribute)
     if isinstance(value, bool):
         return b"true" if value else b"false"
-    return (
-        b"unlimited" if name in _LIMITS and value == UNLIMITED else str(value).encode(errors="surrogateescape") or None
-    )
+    return b"unlimited" if name in _LIMITS and value == UNLIMITED else to_bytes(str(value)) or None
 
 
 def _parsed(name: str, option: Option[Any], word: bytes) -> Any:

@@ -4,8 +4,7 @@ Subcommands that describe structures of Redis without a counterpart here, such a
 include removed documents until they are swept.
 """
 
-from __future__ import annotations
-
+from annotationlib import Format
 from array import array
 from collections.abc import Callable
 from inspect import isgenerator, signature
@@ -46,7 +45,7 @@ def debug(ctx: Context, words: list[bytes]) -> Reply:
         raise ReplyError(f"ERR unknown subcommand '{shown(words[1])}'. Try FT.DEBUG HELP.")
     arguments: list[Any] = [*words[2:]] if name in _OF_INDEX else [ctx, *words[2:]]
     try:
-        signature(run).bind(*arguments)
+        signature(run, annotation_format=Format.STRING).bind(*arguments)
     except TypeError:
         raise ReplyError(f"ERR wrong number of arguments for 'FT.DEBUG|{name}' command") from None
 

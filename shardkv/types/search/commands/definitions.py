@@ -3,8 +3,6 @@
 Replicas and the AOF get the forms that end in IFNX or IFX, which succeed if their work is done already.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import wraps
 from typing import TYPE_CHECKING, Final
@@ -15,7 +13,6 @@ from shardkv.module import OK, Context, ReplyError
 from shardkv.resp.replies import Reply, SetReply
 from shardkv.state.modules.steps import CHECKPOINT
 
-from ....state.upgrades import require_replicas_of_8_12
 from ..arguments import Arguments, Steps, shown, simple
 from ..declaration import GROWS, READS, WRITES, command
 from ..service import UNKNOWN_INDEX, Indexes, check_rights, open_index
@@ -73,12 +70,10 @@ def _after_pending_writes(body: Body) -> Body:
 
 
 def _check_compression(ctx: Context, fields: Iterable[Field]) -> None:
-    """Warn that SQ8 has no effect on these new fields. Raises ReplyError if a replica does not know the parameter."""
+    """Warn that SQ8 has no effect on these new fields."""
     for spec in (field.vector for field in fields):
-        if spec is not None and spec.algorithm == "HNSW" and "COMPRESSION" in spec.given:
-            require_replicas_of_8_12(ctx, "COMPRESSION for HNSW")
-            if spec.asks_for_sq8:
-                ctx.log("warning", "COMPRESSION SQ8 has no effect: the vectors of the index keep their full size")
+        if spec is not None and spec.algorithm == "HNSW" and spec.asks_for_sq8:
+            ctx.log("warning", "COMPRESSION SQ8 has no effect: the vectors of the index keep their full size")
 
 
 def _done(ctx: Context, *words: bytes) -> Reply:
@@ -198,7 +193,7 @@ def _catch_up(ctx: Context, index: Index) -> Steps[None]:
     """Afterwards the index has seen every write, so a key that has left it is not deleted."""
     yield CHECKPOINT
     ctx.service(Indexes)  # reports the writes that came meanwhile
-    for _ in index.backlog.catch_up(scan=True):
+    for _ in index.backlog.catch_up(above_maxmemory=True):
         yield CHECKPOINT
     ctx.service(Indexes)
     for _ in index.backlog.catch_up():

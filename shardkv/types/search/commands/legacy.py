@@ -1,7 +1,5 @@
 """The document commands from before indexes followed hashes. They now read and write those hashes."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from shardkv.declaration.flags import KeyUse
@@ -121,7 +119,11 @@ def delete(ctx: Context, words: list[bytes]) -> Reply:
 
 def _documents(ctx: Context, words: list[bytes], *, many: bool) -> Steps[Reply]:
     index = open_index(ctx, words[1], "Unknown Index name")
-    yield from index.catch_up()
+    if index.backlog.scanning:  # These keys need not wait for their turn.
+        prefixes = tuple(index.schema.prefixes)
+        index.backlog.note(name for name in words[2:] if name.startswith(prefixes) and name not in index.ids)
+    yield from index.catch_up(scan=False)
+    index.check_open()
     sources = (
         index.source(name) if name in index.ids and index.keyspace.visible(0, name) else None for name in words[2:]
     )

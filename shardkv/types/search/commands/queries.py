@@ -1,7 +1,5 @@
 """FT.SEARCH and the commands that describe a query or an index."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 from heapq import merge
@@ -15,7 +13,7 @@ from shardkv.resp.replies import Reply, SetReply
 from ..arguments import Arguments, Steps, simple
 from ..declaration import READS, command, counted
 from ..options import SearchOptions
-from ..service import UNKNOWN_INDEX, Indexes, open_index
+from ..service import UNKNOWN_INDEX, Indexes, open_for_query, open_index
 from ..slicing import encoded, in_slices
 from .cluster import of_all_shards, packed
 
@@ -151,7 +149,7 @@ def info_of_shard(ctx: Context, words: list[bytes]) -> Reply:
 def _own_tags(ctx: Context, words: list[bytes]) -> Steps[list[bytes]]:
     from ..results.info import tag_values
 
-    return tag_values(open_index(ctx, words[1], "Unknown Index name"), words[2])
+    return tag_values(open_for_query(ctx, words[1], "Unknown Index name"), words[2])
 
 
 @command("FT.TAGVALS", READS, _INDEX, value("field"), acl="read slow dangerous", complexity="O(N)")

@@ -4,17 +4,15 @@ This applies only if all values are numbers. Where Python raises (division by ze
 caller evaluates the rows one by one instead.
 """
 
-from __future__ import annotations
-
 import math
 import operator
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from .functions import NUMERIC
 
 #: Takes the column of each property. The result is endless if it depends on none.
-ColumnEvaluator: TypeAlias = Callable[[Sequence[Sequence[float]]], Iterable[float]]
+type ColumnEvaluator = Callable[[Sequence[Sequence[float]]], Iterable[float]]
 
 _ARITHMETIC: Final[dict[str, Callable[..., Any]]] = {
     "+": operator.add,
@@ -46,7 +44,7 @@ def over_columns(name: str, given: Sequence[ColumnEvaluator | None]) -> ColumnEv
         return None
 
     def evaluate(columns: Sequence[Sequence[float]]) -> Iterable[float]:
-        results = map(operation, *[operand(columns) for operand in operands])
+        results = map(operation, *[operand(columns) for operand in operands], strict=False)
         return results if name in _ARITHMETIC else map(float, results)
 
     return evaluate

@@ -1,7 +1,5 @@
 """The functions of the expression language: numbers, strings, dates and distances."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable
@@ -10,6 +8,7 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from ....errors import ReplyError
+from ....utf8 import to_bytes, to_text
 from ....values.geo import distance
 from ..arguments import shown, to_number
 from . import time_format
@@ -21,7 +20,8 @@ MAX_FORMATTED: Final = 1 << 20
 MAX_TEXT_BYTES: Final = 4 << 20
 TOO_MUCH_TEXT: Final = f"An expression may process at most {MAX_TEXT_BYTES} bytes of text for one row"
 _BYTES_PER_FIND: Final = 32
-_MAX_PARTS: Final = 1024
+MAX_PARTS: Final = 1 << 16
+_MAX_ARGUMENTS: Final = 1024
 _MAX_DIRECTIVES: Final = 4096
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _LAST_SECOND: Final = 253_402_300_799  # of the year 9999
@@ -81,7 +81,7 @@ def _printed(value: Value) -> bytes:
 def _recased(change: Callable[[str], str], value: Value) -> Value:
     if type(value) is not bytes:
         return NULL
-    return change(value.decode(errors="surrogateescape")).encode(errors="surrogateescape")
+    return to_bytes(change(to_text(value)))
 
 
 def _substr(text: bytes, offset: float, length: float) -> bytes:
@@ -119,11 +119,13 @@ def _split(text: bytes, separators: bytes = b",", strip: bytes = b" ") -> tuple[
         return tuple(filter(None, [text.strip(strip)]))
     text = text.translate(bytes.maketrans(separators, first * len(separators)))
     found: list[bytes] = []
-    while text and len(found) < _MAX_PARTS:  # each round finds a part; a long text is not cut to its end
-        parts = text.lstrip(first + strip).split(first, _MAX_PARTS)
-        text = parts.pop() if len(parts) > _MAX_PARTS else b""
+    while text:  # each round finds a part; a text with too many is not cut to its end
+        parts = text.lstrip(first + strip).split(first, MAX_PARTS)
+        text = parts.pop() if len(parts) > MAX_PARTS else b""
         found += filter(None, [part.strip(strip) for part in parts])
-    return tuple(found[:_MAX_PARTS])
+        if len(found) > MAX_PARTS:
+            raise ReplyError(f"The result of split has more than {MAX_PARTS} parts")
+    return tuple(found)
 
 
 def _contains(text: bytes, part: bytes) -> float:
@@ -167,7 +169,7 @@ def _parsetime(text: bytes, template: bytes) -> Value:
     template = _DIRECTIVE.sub(lambda found: _TIME_SHORTHANDS.get(found[1], found[0]), template)
     try:
         moment = datetime.strptime(text.decode(), template.decode())
-    except (ValueError, re.error):
+    except ValueError, re.error:
         return NULL
     return moment.replace(tzinfo=moment.tzinfo or UTC).timestamp()
 
@@ -226,7 +228,7 @@ FUNCTIONS: Final[dict[str, Function]] = {
     "lower": Function(partial(_recased, str.lower)),
     "strlen": Function(lambda text: float(len(text)), types=(bytes,)),
     "substr": Function(_substr, 3, 3, (bytes, float, float)),
-    "format": Function(_format, 1, _MAX_PARTS, (bytes,)),
+    "format": Function(_format, 1, _MAX_ARGUMENTS, (bytes,)),
     "split": Function(_split, 1, 3, (bytes, bytes, bytes)),
     "startswith": Function(lambda text, start: float(text.startswith(start)), 2, 2, (bytes, bytes)),
     "contains": Function(_contains, 2, 2, (bytes, bytes)),

@@ -1,19 +1,17 @@
 """Operators as closures: each takes the evaluators of its operands and returns the evaluator of the result."""
 
-from __future__ import annotations
-
 import math
 import operator
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Final, TypeAlias
+from typing import Final
 
 from ....errors import ReplyError
 from .values import Value, as_number, compare, equal
 
 #: The values of an expression's properties, in the order of ``Expression.properties``.
-Row: TypeAlias = Sequence[Value]
-Evaluator: TypeAlias = Callable[[Row], Value]
+type Row = Sequence[Value]
+type Evaluator = Callable[[Row], Value]
 
 
 def _operand(value: Value) -> float:

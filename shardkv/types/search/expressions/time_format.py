@@ -1,15 +1,13 @@
 """``strftime`` in UTC as glibc has it in the C locale. The C libraries of other platforms lack its flags and several
 directives."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from datetime import datetime
 from functools import lru_cache, partial
-from typing import Final, TypeAlias
+from typing import Final
 
-_Part: TypeAlias = Callable[[datetime], bytes]
+type _Part = Callable[[datetime], bytes]
 
 _DIRECTIVE: Final = re.compile(rb"%([-_0^#]*)(\d*)([EO]?)(.?)", re.DOTALL)
 #: No result is longer, so a greater width need not be filled.

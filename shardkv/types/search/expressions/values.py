@@ -1,9 +1,7 @@
 """The values that expressions compute with, their conversions and their order."""
 
-from __future__ import annotations
-
 from enum import Enum
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from ....errors import ReplyError
 from ..arguments import number_text, shown, to_number
@@ -21,7 +19,7 @@ class Null(Enum):
 NULL: Final = Null.NULL
 
 #: A float, bytes, a tuple of values, ``NULL``, or None.
-Value: TypeAlias = Any
+type Value = Any
 
 
 def as_number(value: Value) -> float | None:

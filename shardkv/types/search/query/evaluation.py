@@ -1,7 +1,5 @@
 """Finds the documents of a query with operations on bitmaps. Scores are computed afterwards, if they are needed."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Callable
 from functools import partial, reduce
@@ -15,6 +13,7 @@ from shardkv.errors import ReplyError
 
 from ..arguments import Steps, number_text, shown
 from ..fields.places import METERS_PER_UNIT
+from ..options import SearchOptions
 from ..tables.loops import untracked
 from ..text import loops
 from ..text.analysis import STEM
@@ -32,8 +31,8 @@ if TYPE_CHECKING:
     from ..text.postings import Postings
     from ..text.vocabulary import Vocabulary
 
-#: All patterns of a query together may expand to this many times ``search-max-prefix-expansions`` terms.
-FULL_EXPANSIONS: Final = 50
+#: If patterns are cut short, those of one query together may expand to this many times their limit.
+_FULL_EXPANSIONS: Final = 50
 _TRUNCATED: Final = "Max prefix expansions limit was reached"
 _NEEDS_INDEXEMPTY: Final = "Use `INDEXEMPTY` in field creation in order to index and query for empty strings"
 _NONE: Final = BitMap()
@@ -87,7 +86,11 @@ class Evaluator:
         self._stopwatch = index.keyspace.stopwatch
         self._live = index.snapshot()
         self._live_count = len(self._live)
-        self._expansions_left = FULL_EXPANSIONS * options.settings.search_max_prefix_expansions
+        self._cuts_patterns = options.settings.is_given(SearchOptions.search_max_prefix_expansions)
+        self._most_expansions = options.settings.search_max_prefix_expansions * (
+            _FULL_EXPANSIONS if self._cuts_patterns else 1
+        )
+        self._expanded = 0
         self._terms: dict[tuple[bytes, frozenset[bytes] | None], tuple[BitMap, int, Postings]] = {}  #: read once
         self.distances: dict[bytes, dict[int, float]] = {}
 
@@ -224,11 +227,6 @@ class Evaluator:
         if node.kind not in ("FUZZY", "WILDCARD") and len(node.text) < self._options.settings.search_min_prefix:
             return nothing()
         children = yield from self._expansions(node, vocabulary, look_up)
-        self._expansions_left -= len(children)
-        if self._expansions_left < 0:
-            raise ReplyError(
-                f"The patterns of the query match more than {FULL_EXPANSIONS} times search-max-prefix-expansions terms"
-            )
         text = unescape(node.text) if node.kind == "WILDCARD" else node.text
         hits = yield from _union(children, b"%b - %b" % (node.kind.encode(), text))
         hits.best_only = True
@@ -241,9 +239,15 @@ class Evaluator:
         for terms in vocabulary.matching(node.kind, node.text, node.distance):
             for term in terms:
                 if (term or self._options.dialect > 1) and (hits := (yield from look_up(term))).ids:
-                    if len(found) == self._options.settings.search_max_prefix_expansions:
+                    if self._cuts_patterns and len(found) == self._options.settings.search_max_prefix_expansions:
                         self._warnings[:] = {*self._warnings, _TRUNCATED}
                         return found
+                    if self._expanded == self._most_expansions:
+                        raise ReplyError(
+                            f"The patterns of the query match more than {self._most_expansions} terms. Make them "
+                            "longer, or set search-max-prefix-expansions."
+                        )
+                    self._expanded += 1
                     found.append(hits)
                 yield
             yield

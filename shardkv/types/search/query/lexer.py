@@ -1,7 +1,5 @@
 """The tokens of a query. Punctuation without a meaning separates words, like blanks."""
 
-from __future__ import annotations
-
 import re
 from collections import deque
 from functools import cache
@@ -52,16 +50,17 @@ def _pattern(modern: bool) -> re.Pattern[bytes]:
     number = rb"(?![-+]?(?i:inf)(?!inity)%b)%b" % (_LETTER, number)  # -info negates a word
     core = rb"(?:%b|\$%b|%b%b)" % (number, _WORD, _WORD, b"|" + _QUOTED if modern else b"")
     kinds = {
+        b"MARK": rb"[|(){}\[\]:;~%]",  # No other token starts like these two kinds, which are the most frequent.
+        b"FIELD": b"@" + _WORD,
         b"WILDCARD": b"w" + _quoted(b"'", 1) if modern else rb"(?!)",
         b"INFIX": rb"\*%b\*" % core,
         b"SUFFIX": rb"\*%b" % core,
         b"PREFIX": rb"%b\*" % core,
         b"NUMBER": number,
         b"WORD": _WORD,
-        b"FIELD": b"@" + _WORD,
         b"PARAM": rb"\$" + _WORD,
         b"QUOTED": _QUOTED if modern else rb"(?!)",
-        b"SIGN": rb"""=>|[-|(){}\[\]:;~*%"]""" + (rb"|\+(?=\$)" if modern else b""),
+        b"SIGN": rb'=>|[-*"]' + (rb"|\+(?=\$)" if modern else b""),
         b"COMPARISON": rb"[=!<>]=?" if modern else rb"(?!)",
         b"SKIPPED": rb".|\Z",
     }
@@ -110,7 +109,7 @@ def _token(match: re.Match[bytes], previous: Token) -> Token | None:
     text, offset = match[kind], match.start(kind)
     if kind == "SKIPPED" or (kind == "COMPARISON" and previous.kind not in _BEFORE_COMPARISON):
         return None
-    if kind in ("SIGN", "COMPARISON"):
+    if kind in ("MARK", "SIGN", "COMPARISON"):
         return Token(text.decode(), previous.text, offset)
     start, end = _MARGINS.get(kind, (0, 0))
     if len(text) > MAX_TOKEN_BYTES:

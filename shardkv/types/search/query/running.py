@@ -1,19 +1,17 @@
 """Runs a parsed query against an index, in slices and within its timeout."""
 
-from __future__ import annotations
-
 from array import array
 from functools import cached_property
 from heapq import heappop
 from itertools import islice
 from math import inf
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from pyroaring import BitMap
 
 from shardkv.errors import ReplyError
 
-from ..arguments import Steps, shown
+from ..arguments import Steps
 from ..tables.loops import untracked
 from ..text import loops
 from ..text.analysis import is_derived
@@ -27,7 +25,6 @@ if TYPE_CHECKING:
     from ..index import Index
     from .options import QueryOptions
 
-T = TypeVar("T")
 
 TIMED_OUT: Final = "Timeout limit was reached"
 #: Keeping this many results costs little beside scoring all documents.
@@ -46,8 +43,7 @@ class Deadline:
 
     def passed(self) -> bool:
         """Whether the query has to stop with a warning. Raises instead if ``search-on-timeout`` is ``fail``."""
-        if self._index.dropped:
-            raise ReplyError(f"{shown(self._index.schema.name)}: the index was dropped while the query was running")
+        self._index.check_open()
         if self._index.keyspace.work_time() <= self._end:
             return False
         if self._options.settings.search_on_timeout == "fail" and not self._options.timeout_is_warning:
@@ -56,7 +52,7 @@ class Deadline:
             self._warnings.insert(0, TIMED_OUT)
         return True
 
-    def limit(self, steps: Steps[T], otherwise: T) -> Steps[T]:
+    def limit[T](self, steps: Steps[T], otherwise: T) -> Steps[T]:
         """The result of ``steps``, or ``otherwise`` if the time runs out first. Short steps are joined into slices."""
         stopwatch = self._index.keyspace.stopwatch
         while not self.passed():
@@ -135,12 +131,10 @@ class Matches:
 
 def run_query(index: Index, root: Node, options: QueryOptions) -> Steps[Matches]:
     """Find the documents of a query, including all that were written before it."""
-    if not index.is_current():
-        yield from index.catch_up()
+    warnings = [] if index.is_current() else (yield from index.await_documents())
     index.note_dialect(options.dialect)
     matches = Matches(index, options)
-    if index.backlog.paused:
-        matches.warnings.append("Index contains partial data due to an indexing failure caused by insufficient memory")
+    matches.warnings += warnings
     evaluator = Evaluator(index, options, matches.warnings)
     matches.root, matches.ids = yield from matches.deadline.limit(evaluator.run(root), (matches.root, matches.ids))
     matches.needed = matches.ids

@@ -1,7 +1,5 @@
 """The scoring functions that SCORER names."""
 
-from __future__ import annotations
-
 from array import array
 from math import floor, inf, log, log2, tanh
 from operator import truediv
@@ -37,7 +35,9 @@ class TfIdf(_Classic):
     def scores(self, ids: array[int]) -> Steps[array[float]]:
         norms = [norm or inf for norm in self.index.text.norms(ids, self.norm)]
         sums = yield from self.with_document_scores(ids)
-        return array("d", map(truediv, map(truediv, sums, norms), (yield from self.slops(ids))))
+        return array(
+            "d", map(truediv, map(truediv, sums, norms, strict=False), (yield from self.slops(ids)), strict=False)
+        )
 
     def leaf_line(self, leaf: Hits, doc: int, score: float, frequency: float) -> str:
         if not leaf.document_frequency:
@@ -75,7 +75,9 @@ class LegacyBm25(_Classic):
         return array("d", [_K1 * (0.5 + 0.5 * self.average_length)]) * len(ids)
 
     def scores(self, ids: array[int]) -> Steps[array[float]]:
-        return array("d", map(truediv, (yield from self.with_document_scores(ids)), (yield from self.slops(ids))))
+        return array(
+            "d", map(truediv, (yield from self.with_document_scores(ids)), (yield from self.slops(ids)), strict=False)
+        )
 
     def leaf_line(self, leaf: Hits, doc: int, score: float, frequency: float) -> str:
         if not score:

@@ -1,7 +1,5 @@
 """FT.INFO and FT.TAGVALS: the numbers of one shard, and the reply from those of all shards."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import astuple
 from math import nan
@@ -24,8 +22,8 @@ _MB: Final = 1 << 20
 
 
 def index_info(index: Index, all_cursors: int) -> Steps[dict[str, Any]]:
-    """This shard's numbers, as plain data. They show the progress of a long rebuild instead of waiting for it."""
-    yield from index.catch_up(scan=None if index.keyspace.size(0) <= SMALL_DATABASE else False)
+    """This shard's numbers, as plain data. They show the progress of a long scan instead of waiting for it."""
+    yield from index.catch_up(scan=index.keyspace.size(0) <= SMALL_DATABASE)
     sizes: Counter[str] = Counter()
     for each in index.fields.values():
         sizes[each.field.kind] += each.memory()
@@ -163,9 +161,10 @@ def tag_values(index: Index, name: bytes) -> Steps[list[bytes]]:
     values = index.fields.get(name)
     if not isinstance(values, TagIndex):
         raise ReplyError("Not a tag field" if name in index.schema.fields else "No such field")
-    yield from index.catch_up()
+    yield from index.await_documents()
     found = []
     for tags in values.tags.starting():
         found += [tag for tag in tags if values.documents(tag).intersect(index.live)]
         yield
+    index.check_open()
     return found

@@ -2,15 +2,16 @@
 """kernels_pure.py, compiled."""
 
 cimport cython
-from cpython.dict cimport PyDict_Next
+from cpython.dict cimport PyDict_GetItem, PyDict_Next
 from cpython.mem cimport PyMem_Free, PyMem_Realloc
 from cpython.object cimport PyObject
 from libc.math cimport fabs, floor
-from libc.string cimport memcpy
+from libc.string cimport memchr, memcpy, memset
 
 from shardkv.resp.encoder import encode
 
 from ..arguments import number_text, to_number
+from ..text.words import MAX_WORD_BYTES
 
 cdef extern from "Python.h":
     ctypedef struct PyDictObject:
@@ -20,6 +21,9 @@ cdef extern from "Python.h":
 cdef enum:
     FETCHED_FIELDS = 8
     DIGITS = 32  # room for any number written here
+    HOLES = 2048  # of the sieve for words
+
+cdef Py_ssize_t longest_word = MAX_WORD_BYTES
 
 
 cdef bytes _number_text(double number):
@@ -91,6 +95,55 @@ def pick_fields(docs, list hashes not None, list picks not None, bint whole):
             row.update(fields)
         rows.append(row)
     return rows
+
+
+cdef inline unsigned int _hole(const char* word, Py_ssize_t size) noexcept:
+    cdef const unsigned char* letters = <const unsigned char*>word
+    return (((letters[0] * 31U + letters[size // 2]) * 31U + letters[size - 1]) * 31U + <unsigned int>size) % HOLES
+
+
+cdef bint _make_sieve(char* sieve, stopwords, dict wanted) except -1:
+    """Open the holes of the stop words and the wanted words, so that most others need not be looked up. False if a
+    term is derived, since any word may have that."""
+    cdef bytes word
+    memset(sieve, 0, HOLES)
+    for word in (*wanted, *stopwords):
+        if len(word):
+            if <unsigned char>(<const char*>word)[0] < c" ":
+                return False
+            sieve[_hole(word, len(word))] = 1
+    return True
+
+
+def find_words(
+    bytes layout not None, Py_ssize_t start, Py_ssize_t end, Py_ssize_t position, variants, dict wanted not None,
+    list found not None,
+):
+    cdef const char* text = layout
+    cdef const char* gap
+    cdef char sieve[HOLES]
+    cdef Py_ssize_t stop
+    cdef PyObject* known
+    cdef tuple terms
+    start, end = max(0, start), min(end, len(layout))
+    stopwords = variants.stopwords
+    cdef bint sifts = end - start > 2 * (len(stopwords) + len(wanted)) and _make_sieve(sieve, stopwords, wanted)
+    while start < end:
+        gap = <const char*>memchr(text + start, 0, end - start)
+        stop = end if gap == NULL else gap - text
+        if sifts and 0 < stop - start <= longest_word and not sieve[_hole(text + start, stop - start)]:
+            position += 1
+        elif stop > start:
+            word = text[start:stop]
+            known = PyDict_GetItem(variants, word)  # This is much faster than the subscript of a subclass.
+            terms = variants[word] if known == NULL else <object>known
+            position += len(terms) > 0
+            for term in terms:
+                if term in wanted:
+                    found.append((start, stop, position, term))
+                    break
+        start = stop + 1
+    return position
 
 
 @cython.final

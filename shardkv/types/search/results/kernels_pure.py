@@ -1,13 +1,20 @@
 """The loops over the rows of a reply. ``kernels.pyx`` is the same, compiled."""
 
-from __future__ import annotations
-
+import re
 from collections.abc import Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any, Final
 
 from shardkv.resp.encoder import encode
 
 from ..arguments import number_text, to_number
+
+if TYPE_CHECKING:
+    from ..text.analysis import Variants
+
+#: A word of a text that matches the query: its start, its end, its position, and the term that it matches.
+type Occurrence = tuple[int, int, int, bytes]
+
+_WORD: Final = re.compile(rb"[^\0]+")
 
 
 def number_texts(numbers: Sequence[float]) -> list[bytes]:
@@ -33,6 +40,27 @@ def pick_fields(
                 row[name] = number_text(value) if numeric else value
         rows.append(row | fields if whole else row)
     return rows
+
+
+def find_words(
+    layout: bytes,
+    start: int,
+    end: int,
+    position: int,
+    variants: Variants,
+    wanted: dict[bytes, int],
+    found: list[Occurrence],
+) -> int:
+    """Append the words between NUL bytes that have a wanted term to ``found``. Returns the position of the last word,
+    counted on from ``position`` without stop words."""
+    for word in _WORD.finditer(layout, start, end):
+        terms = variants[word[0]]
+        position += bool(terms)
+        for term in terms:
+            if term in wanted:
+                found.append((word.start(), word.end(), position, term))
+                break
+    return position
 
 
 def encode_rows(labels: list[bytes], columns: list[Sequence[Any]], end: bytes, resp3: bool) -> bytes:

@@ -1,13 +1,11 @@
 """SORTBY of FT.SEARCH: the first documents in the order of one value."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable, Sequence
 from heapq import merge
 from itertools import chain, islice
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 
 from ..documents import load_columns
 from ..fields.numbers import NumberIndex
@@ -21,7 +19,7 @@ if TYPE_CHECKING:
     from ..query.running import Matches
 
 #: Documents in the order of the reply, each with the score or the value that put it there.
-Ranking: TypeAlias = list[tuple[int, Any]]
+type Ranking = list[tuple[int, Any]]
 
 _BATCH: Final = 2048
 _LOADED_BATCH: Final = 512

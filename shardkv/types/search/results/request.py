@@ -1,7 +1,5 @@
 """The arguments of FT.SEARCH."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import inf
 from typing import TYPE_CHECKING, Final
@@ -10,6 +8,7 @@ from shardkv.errors import ReplyError
 
 from ..arguments import Arguments, Steps, shown
 from ..fields.places import METERS_PER_UNIT
+from ..options import SearchOptions
 from ..query import conditions, nodes
 from ..query.options import QueryOptions
 from ..query.parser import parse_query
@@ -17,7 +16,6 @@ from .highlighting import Markup
 
 if TYPE_CHECKING:
     from ..index import Index
-    from ..options import SearchOptions
 
 _WORDS_PER_SLICE: Final = 256
 _FLAGS: Final = {
@@ -104,7 +102,8 @@ class SearchRequest:
         most = self.options.settings.search_max_search_results
         if max(count, self.offset) > most:
             raise ReplyError(f"{'LIMIT' if count > most else 'OFFSET'} exceeds maximum of {most}")
-        self.count = min(count, most - self.offset)
+        is_default = most == SearchOptions.search_max_search_results.default
+        self.count = count if is_default else min(count, most - self.offset)
 
     def _take_return(self, args: Arguments) -> Steps[None]:
         self.returned, pause_at = {}, _WORDS_PER_SLICE

@@ -1,11 +1,9 @@
 """Loads the results of FT.SEARCH, a page at a time."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from math import log2
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from shardkv.errors import ReplyError
 
@@ -22,6 +20,7 @@ if TYPE_CHECKING:
     from .request import SearchRequest
 
 _ABSENT: Final = object()
+_FREED_AT_ONCE: Final = 1024
 
 
 class Row(NamedTuple):
@@ -34,11 +33,11 @@ class Row(NamedTuple):
     payload: bytes | None
     explanation: Any
     fields: dict[bytes, Any]
-    doc: int = 0  #: sent only for WITHRAWIDS, which nodes of versions before 0.1.0 (06737c1) do not ask for
+    doc: int = 0  #: sent only for WITHRAWIDS
 
 
 #: Some results by column, in the order of the fields of Row.
-Page: TypeAlias = Sequence[Sequence[Any]]
+type Page = Sequence[Sequence[Any]]
 
 
 def page_of(rows: Sequence[Row]) -> Page:
@@ -77,7 +76,7 @@ class RowLoader:
         """The picks for ``pick_fields``, if that can serve the request."""
         schema, distances = self._index.schema, self._matches.distances
         hides_fields = (schema.language_field, schema.score_field, schema.payload_field) != (None, None, None)
-        if schema.on_json or self._request.marks or (hides_fields and not self._returned):
+        if schema.on_json or (hides_fields and not self._returned):
             return None
         if self._sorts_by_normalized_alias:
             return None
@@ -101,7 +100,7 @@ class RowLoader:
         keys, nothing = index.keys.values(docs), [None] * len(docs)
         fields = None if None in keys else self._plain_fields(docs, keys)
         if fields is None:
-            return page_of(list(filter(None, map(self._row, docs, scores, sort_values))))
+            return page_of(list(filter(None, map(self._row, docs, scores, sort_values, strict=False))))
         payloads = index.payloads.values(docs) if self._request.with_payloads else nothing
         return keys, scores, sort_values, list(map(self._nearest.get, docs)), payloads, nothing, fields, docs
 
@@ -172,26 +171,33 @@ class RowLoader:
             value = source.load(name, options.dialect)
         return number_text(value) if isinstance(value, float) and not options.expand else value
 
-    def mark(self, doc: int, fields: dict[bytes, Any]) -> Steps[None]:
-        """Apply HIGHLIGHT and SUMMARIZE to the fields of a result that was loaded just now."""
-        index, request, markup = self._index, self._request, self._request.markup
-        source = index.open(doc)
-        language = index.schema.language if source is None else index.language_of(source)
-        weights: dict[bytes, float] = {
-            hits.term: int(log2(1 + (len(index.keys) + 1) / hits.document_frequency))
-            for hits in self._matches.root.terms(doc)
-            if hits.kind == "TEXT"
-        }
+    def mark(self, page: Page) -> Steps[None]:
+        """Apply HIGHLIGHT and SUMMARIZE to the fields of results that were loaded just now."""
+        index, markup, settings = self._index, self._request.markup, self._request.options.settings
+        *_, rows, docs = page
         texts = {name: field for field in index.schema.text_fields() for name in (field.path, field.name)}
-        for name, value in fields.items():
-            field = texts.get(self._returned.get(name, name))
-            if field is not None and isinstance(value, bytes):
-                variants = index.text.analyzer.variants(field, language, request.options.settings)
-                matching = yield from occurrences(value, language, variants, weights)
-                known_as = markup.name_for(name, field.name)
-                self._markup_bytes += markup.added_bytes(known_as, len(matching))
-                if self._markup_bytes > MAX_MARKUP_BYTES:
-                    raise ReplyError(f"HIGHLIGHT and SUMMARIZE may add at most {MAX_MARKUP_BYTES} bytes to a reply")
-                fields[name] = yield from markup.apply(known_as, value, matching)
-                yield from release(matching)
-                yield
+        for doc, fields, language in zip(docs, rows, self._languages(docs), strict=True):
+            weights = {
+                hits.term: int(log2(1 + (len(index.keys) + 1) / hits.document_frequency))
+                for hits in self._matches.root.terms(doc)
+                if hits.kind == "TEXT"
+            }
+            for name, value in fields.items():
+                field = texts.get(self._returned.get(name, name))
+                if field is not None and isinstance(value, bytes):
+                    variants = index.text.analyzer.variants(field, language, settings)
+                    matching = yield from occurrences(value, language, variants, weights)
+                    known_as = markup.name_for(name, field.name)
+                    self._markup_bytes += markup.added_bytes(known_as, len(matching))
+                    if self._markup_bytes > MAX_MARKUP_BYTES:
+                        raise ReplyError(f"HIGHLIGHT and SUMMARIZE may add at most {MAX_MARKUP_BYTES} bytes to a reply")
+                    fields[name] = yield from markup.apply(known_as, value, matching, weights)
+                    if len(matching) > _FREED_AT_ONCE:
+                        yield from release(matching)
+                    yield
+            yield
+
+    def _languages(self, docs: Sequence[int]) -> list[str]:
+        index = self._index
+        sources = [None] * len(docs) if index.schema.language_field is None else map(index.open, docs)
+        return [index.schema.language if source is None else index.language_of(source) for source in sources]

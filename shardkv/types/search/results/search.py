@@ -1,7 +1,5 @@
 """FT.SEARCH: the results of one shard, and the reply from those of all shards."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from heapq import merge, nsmallest
@@ -19,7 +17,7 @@ from ..options import SearchOptions
 from ..query.nodes import Knn, Nothing
 from ..query.running import Matches, run_query
 from ..query.scoring import Statistics, merge_statistics
-from ..service import open_index
+from ..service import open_for_query
 from ..slicing import finished, release
 from .nearest import plan_for
 from .ordering import Ranking, first_sorted
@@ -50,7 +48,7 @@ class Part(NamedTuple):
 
 def answer(ctx: Context, words: Sequence[bytes]) -> Reply:
     """The reply to FT.SEARCH: at once if there is a plan for it, else in slices."""
-    index = open_index(ctx, words[1])
+    index = open_for_query(ctx, words[1])
     prepared = take(index.prepared, words, ctx.options(SearchOptions), ctx.resp3)
     if prepared is not None and not asks_primaries(ctx, None):
         if prepared.plan is None and (plan := plan_for(index, prepared.request, prepared.root)) is not None:
@@ -63,7 +61,7 @@ def answer(ctx: Context, words: Sequence[bytes]) -> Reply:
 
 def search(ctx: Context, words: Sequence[bytes], profile: Profile | None = None) -> Steps[Reply]:
     """The reply to FT.SEARCH, in slices."""
-    return _search(ctx, open_index(ctx, words[1]), words, None, profile)
+    return _search(ctx, open_for_query(ctx, words[1]), words, None, profile)
 
 
 def _search(
@@ -107,7 +105,9 @@ def _find(
         profile.matches = matches
         profile.step("Index", len(matches.ids))
     ranking: Ranking = []
-    if count and request.sort_by is None:
+    if len(matches.ids) == 1 and count and request.sort_by is None and not request.with_scores:
+        ranking = [(matches.ids[0], 0.0)]  # Its score would be neither shown nor compared.
+    elif count and request.sort_by is None:
         ranking = yield from matches.best(offset + count)
     elif count and request.sort_by is not None:
         ranking = yield from first_sorted(index, matches, request.sort_by, request.descending, offset + count)
@@ -116,7 +116,7 @@ def _find(
             profile.step("Scorer", len(matches.ids))
         profile.step("Sorter" if count else "Counter", len(ranking) if count else 1)
     loader, loaded = RowLoader(index, request, matches), 0
-    size = 1 if request.marks or request.explain_score else _ROWS_PER_SLICE
+    size = 1 if request.explain_score or (request.marks and loader.wide) else _ROWS_PER_SLICE
     if request.returned:
         size = max(1, min(size, _FIELDS_PER_SLICE // len(request.returned)))
     for start in range(offset, len(ranking), size):
@@ -130,8 +130,10 @@ def _find(
         else:
             scores = (yield from _scores(matches, docs)) if request.with_scores else [0.0] * len(docs)
         page = (yield from loader.wide_page(docs, scores, values)) if loader.wide else loader.page(docs, scores, values)
-        if request.marks and page[0]:
-            yield from loader.mark(docs[0], Row(*(column[0] for column in page)).fields)
+        index.check_open()
+        index.check_kept(docs)
+        if request.marks:
+            yield from loader.mark(page)
         if request.explain_score and page[0]:
             page = page_of([Row(*(column[0] for column in page))._replace(explanation=explanation)])
         loaded += len(page[0])
@@ -188,7 +190,7 @@ def cluster_statistics(arguments: Sequence[bytes]) -> Steps[bytes]:
 
 def answer_coordinator(ctx: Context, mode: bytes, statistics: bytes, arguments: Sequence[bytes]) -> Steps[Reply]:
     """This shard's reply to either round of ``_ask_shards``."""
-    index = open_index(ctx, arguments[0])
+    index = open_for_query(ctx, arguments[0])
     profile = Profile(index.keyspace, mode == b"LIMITED") if mode in (b"PROFILE", b"LIMITED") else None
     request = SearchRequest(index, [b"FT.SEARCH", *arguments], ctx.options(SearchOptions), resp3=True)
     root = (yield from request.parsed()).root
@@ -199,6 +201,7 @@ def answer_coordinator(ctx: Context, mode: bytes, statistics: bytes, arguments: 
         return packb((yield from run_query(index, scored, request.options)).statistics())
     if statistics:
         request.options.statistics = unpacked_statistics(statistics)
+    request.with_scores |= request.sort_by is None  # The asked node merges the rows by their scores.
     count = request.count and (min(root.k, 1 << 32) if isinstance(root, Knn) else request.offset + request.count)
     pages: list[bytes] = []
 
@@ -217,7 +220,7 @@ def unpacked_statistics(packed: bytes) -> Statistics:
     try:
         documents, length, frequencies = unpackb(packed)
         return Statistics(abs(int(documents)), abs(int(length)), {k: max(1, int(n)) for k, n in frequencies.items()})
-    except (ValueError, TypeError, AttributeError, OverflowError):
+    except ValueError, TypeError, AttributeError, OverflowError:
         raise ReplyError("ERR invalid statistics") from None
 
 

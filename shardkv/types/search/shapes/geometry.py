@@ -3,20 +3,18 @@
 No library does this, because a call into one could not pause for other clients in the middle of a large polygon.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from itertools import chain, pairwise
-from typing import Final, TypeAlias
+from typing import Final
 
 from ..arguments import Steps
 from ..slicing import in_slices, release
 
-Point: TypeAlias = tuple[float, float]
-Edge: TypeAlias = tuple[Point, Point]
+type Point = tuple[float, float]
+type Edge = tuple[Point, Point]
 #: West, south, east, north.
-Box: TypeAlias = tuple[float, float, float, float]
+type Box = tuple[float, float, float, float]
 
 OUTSIDE: Final = -1
 BOUNDARY: Final = 0

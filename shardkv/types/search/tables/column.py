@@ -1,22 +1,18 @@
 """A value for each of some documents."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Iterator, Sequence
 from math import nan
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 from . import loops
 from .kernels_pure import PAGE_BITS, PLACE_MASK, value_at
-
-V = TypeVar("V")
 
 #: A page with this many values is smaller as a sequence than as a dict. At half as many it becomes a dict again.
 _DENSE: Final = 128
 
 
-class Column(Generic[V]):
+class Column[V]:
     """A mapping from document ids, in pages of consecutive ids. All values have one type, and none is None or NaN."""
 
     __slots__ = ("_count", "_counts", "_pages")

@@ -1,13 +1,9 @@
 """The inner loops of tables. ``kernels.pyx`` is the same, compiled."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from ....values.hashes import HashValue
-
-T = TypeVar("T")
 
 #: A page of a column covers ``1 << PAGE_BITS`` consecutive ids.
 PAGE_BITS: Final = 10
@@ -35,6 +31,6 @@ def hash_columns(values: list[Any], names: list[bytes]) -> list[list[Any]] | Non
     return [[value.get(name) for value in values] for name in names]
 
 
-def untracked(holder: T) -> T:
+def untracked[T](holder: T) -> T:
     """The same object, which must never be part of a cycle. Compiled, this spares it the visits of the collector."""
     return holder

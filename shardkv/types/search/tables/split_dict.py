@@ -1,18 +1,14 @@
 """A mapping from keys, terms, tags or groups."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator
-from typing import Any, Final, Generic, TypeVar
-
-V = TypeVar("V")
+from typing import Any, Final
 
 #: A prime, so that the keys of one part do not share the low bits of their hashes, which the dict itself uses.
 _PARTS: Final = 61
 _FREED_PER_SLICE: Final = 1024
 
 
-class SplitDict(Generic[V]):
+class SplitDict[V]:
     """Dicts that grow one at a time: doubling a single one with a million entries would block the node for 40 ms."""
 
     __slots__ = ("parts",)

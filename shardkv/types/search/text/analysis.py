@@ -1,7 +1,5 @@
 """The terms under which a word is indexed: itself, its stem, its synonym groups and its sound."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from .languages import Stemmers
@@ -40,7 +38,7 @@ class Variants(dict[bytes, tuple[bytes, ...]]):
 
     def __init__(self, analyzer: Analyzer, language: str, min_stem: int | None, min_sound: int | None) -> None:
         self._stemmers = analyzer.stemmers
-        self._stopwords = analyzer.schema.stopword_set()
+        self.stopwords = analyzer.schema.stopword_set()
         self._synonyms = analyzer.schema.synonyms
         self._language = language
         self._min_stem = min_stem
@@ -51,7 +49,7 @@ class Variants(dict[bytes, tuple[bytes, ...]]):
             return self[word[:MAX_WORD_BYTES]]
         if len(self) >= _CACHED_WORDS:
             self.clear()
-        terms = self[word] = () if word in self._stopwords else self._terms(word)
+        terms = self[word] = () if word in self.stopwords else self._terms(word)
         return terms
 
     def _terms(self, word: bytes) -> tuple[bytes, ...]:

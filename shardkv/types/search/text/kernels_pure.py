@@ -6,8 +6,6 @@ the distance of each position to the previous one. An *occurrence* is ``id << 32
 occurrences are sorted.
 """
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Mapping
@@ -15,6 +13,8 @@ from heapq import heappush, heappushpop
 from itertools import pairwise
 from math import isqrt
 from typing import Any, Final
+
+from ....utf8 import to_text
 
 HEADER: Final = 4
 #: A page of norms has the lengths of ``1 << PAGE_BITS`` consecutive documents, and then their highest frequencies.
@@ -308,6 +308,5 @@ def similar_words(words: list[bytes], signatures: array[int], start: int, word: 
     return [
         each
         for each, other in zip(words[start:], signatures[start:], strict=True)
-        if ((own ^ other) >> 8).bit_count() <= 2 * most
-        and within_distance(each.decode("utf-8", "surrogateescape"), word, most)
+        if ((own ^ other) >> 8).bit_count() <= 2 * most and within_distance(to_text(each), word, most)
     ]

@@ -1,16 +1,8 @@
 """The languages of documents and queries, and their stemmers."""
 
-from __future__ import annotations
-
-from functools import partial
 from typing import Any, Final
 
-try:
-    from Stemmer import Stemmer
-except ModuleNotFoundError:  # See pyproject.toml.
-    from snowballstemmer import stemmer as _new_stemmer
-else:
-    _new_stemmer = partial(Stemmer, maxCacheSize=0)
+from Stemmer import Stemmer
 
 _NAMES: Final = (
     "english arabic basque catalan chinese danish dutch finnish french german greek hindi hungarian italian indonesian "
@@ -39,7 +31,7 @@ class Stemmers:
         """The stem of a word; the word itself if it is not UTF-8."""
         stemmer = self._stemmers.get(language)
         if stemmer is None:
-            stemmer = self._stemmers[language] = _new_stemmer(_ALGORITHMS.get(language, language))
+            stemmer = self._stemmers[language] = Stemmer(_ALGORITHMS.get(language, language), maxCacheSize=0)
         try:
             stem: str = stemmer.stemWord(word.decode())
         except UnicodeDecodeError:

@@ -1,13 +1,12 @@
 """The sorted terms of a text index or of a TAG field, and the patterns that select among them."""
 
-from __future__ import annotations
-
 import re
 from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator
 from typing import Final
 
+from ....utf8 import to_text
 from ..tables.loops import untracked
 from . import loops
 from .words import MAX_WORD_BYTES
@@ -18,7 +17,7 @@ _LITERAL_START: Final = re.compile(rb"[^*?\\]*")
 
 
 def _text(term: bytes) -> str:
-    return term.decode("utf-8", "surrogateescape")
+    return to_text(term)
 
 
 def _wildcard(pattern: bytes) -> Callable[[str], object]:

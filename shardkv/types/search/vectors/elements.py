@@ -1,7 +1,5 @@
 """The element types of vectors, and conversions between numbers and blobs."""
 
-from __future__ import annotations
-
 import struct
 from array import array
 from collections.abc import Sequence
@@ -25,7 +23,7 @@ def pack(element: str, numbers: Sequence[float]) -> bytes:
             singles = array("I", array("f", numbers).tobytes())
             numbers = [(bits + 0x7FFF + (bits >> 16 & 1)) >> 16 for bits in singles]
         return struct.pack(f"<{len(numbers)}{FORMATS[element]}", *numbers)
-    except (struct.error, OverflowError):
+    except struct.error, OverflowError:
         raise ValueError(f"a value does not fit {element}") from None
 
 

@@ -3,20 +3,18 @@
 The compiled loops add in single precision, so their distances can differ from these in the last digits.
 """
 
-from __future__ import annotations
-
 import math
 from array import array
 from collections.abc import Callable, Sequence
 from heapq import heappop, heappush, heappushpop, nsmallest
 from operator import mul, sub
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from ....extensions import is_compiled
 from .elements import ELEMENTS, METRICS, unpack
 
 #: A distance and a slot.
-Near: TypeAlias = tuple[float, int]
+type Near = tuple[float, int]
 
 
 class PlainSpace:
@@ -49,10 +47,10 @@ class PlainSpace:
         def measure(slot: int) -> float:
             other = unpack(self._element, self._blobs[slot])
             if self._metric == "L2":
-                differences = list(map(sub, query, other))
-                distance = rounded(sum(map(mul, differences, differences)))
+                differences = list(map(sub, query, other, strict=False))
+                distance = rounded(sum(map(mul, differences, differences, strict=False)))
             else:
-                product = sum(map(mul, query, other))
+                product = sum(map(mul, query, other, strict=False))
                 if self._metric == "COSINE":
                     product *= scale * self._scales[slot]
                 distance = rounded(1 - rounded(product))
@@ -121,7 +119,7 @@ def _single(number: float) -> float:
 
 
 def _inverse_length(numbers: Sequence[float]) -> float:
-    square = sum(map(mul, numbers, numbers))
+    square = sum(map(mul, numbers, numbers, strict=False))
     return 1 / math.sqrt(square) if square else math.inf
 
 

@@ -16,12 +16,8 @@ cdef extern from *:
 
     static inline int read_id(PyObject *number, Id *id) {
         unsigned char bytes[16];
-    #if PY_VERSION_HEX >= 0x030D0000
         if (PyLong_AsNativeBytes(number, bytes, 16, Py_ASNATIVEBYTES_BIG_ENDIAN | Py_ASNATIVEBYTES_UNSIGNED_BUFFER) < 0)
             return -1;
-    #else
-        if (_PyLong_AsByteArray((PyLongObject *)number, bytes, 16, 0, 0) < 0) return -1;
-    #endif
         id->ms = id->seq = 0;
         for (int i = 0; i < 8; i++) id->ms = id->ms << 8 | bytes[i];
         for (int i = 8; i < 16; i++) id->seq = id->seq << 8 | bytes[i];

@@ -29,6 +29,7 @@ from ...borrowed cimport (
     Py_None, Py_XDECREF, type_of,
 )
 from ...core cimport FastPath
+from ..effects cimport propagate_effects
 from ...keyspace cimport count_hit, record_lookup, stamp_write
 from ..long_calls cimport begin_call, end_call
 from ...output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
@@ -38,9 +39,7 @@ from .entries cimport (
     PyType_GenericAlloc, add_reply_forwards, add_reply_id, delete_found, format_id, insert_header, is_before, look_up,
     make_id, next_id, parse_id, parse_range_bound, read_id, read_top, text_of,
 )
-from .reading cimport (
-    ReadOptions, add_reply_null_array, add_reply_stream_header, is_nested, is_retry, parse_read_options,
-)
+from .reading cimport ReadOptions, add_reply_null_array, add_reply_stream_header, is_retry, parse_read_options
 
 
 cdef enum:

@@ -22,11 +22,6 @@ cdef inline bint is_retry(Request *request) noexcept:
     return request.start == NULL
 
 
-cdef inline bint is_nested(Request *request) noexcept:
-    """Whether another command runs this one, which therefore has no bytes of its own and cannot block."""
-    return request.start != NULL and request.start == request.end
-
-
 cdef inline int add_reply_null_array(FastPath fast_path) except -1:
     return add_reply(fast_path, b"_\r\n", 3) if fast_path.resp3 else add_reply(fast_path, b"*-1\r\n", 5)
 

@@ -5,6 +5,7 @@ from cpython.object cimport PyObject
 from .....values.fields cimport borrow_int, field_dict_size, field_get, field_int, field_list_size
 from ...borrowed cimport Py_None, Py_XDECREF, type_of
 from ...core cimport FastPath
+from ..effects cimport is_nested
 from ...keyspace cimport count_miss, record_access
 from ..long_calls cimport begin_call, end_call
 from ...output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil

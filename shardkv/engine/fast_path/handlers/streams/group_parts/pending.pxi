@@ -183,15 +183,3 @@ cdef list setid_words(Word *key, Word *group_name, PyObject *group):
         b"XGROUP", b"SETID", text_of(key), text_of(group_name), format_last_id(group),
         b"ENTRIESREAD", format_field(group, GROUP.entries_read),
     ]
-
-
-cdef int propagate_effects(FastPath fast_path, Request *request, list effects) except -1:
-    """Send these requests to the AOF and the replicas, instead of the running one."""
-    if fast_path.propagation_size:
-        fast_path.flush_propagation()
-    for words in effects:
-        fast_path.propagation.add(<object>fast_path.db, words)
-    if not is_nested(request):  # The effects of a nested request go with the other writes of the enclosing command.
-        fast_path.propagation.flush()
-        fast_path.propagated = True
-    return 0

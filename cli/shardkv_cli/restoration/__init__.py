@@ -1,0 +1,1 @@
+"""The steps of ``shardkv-admin restore`` into a running cluster."""

@@ -1,0 +1,3 @@
+import mmap
+
+def serve(jobs: int, results: int, buffer: mmap.mmap) -> None: ...
