@@ -3,8 +3,6 @@
 python examples/cluster_in_a_test.py
 """
 
-from __future__ import annotations
-
 import shardkv
 
 

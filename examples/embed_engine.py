@@ -3,8 +3,6 @@
 python examples/embed_engine.py
 """
 
-from __future__ import annotations
-
 from random import Random
 
 from shardkv.engine.embedded import Embedded

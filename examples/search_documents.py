@@ -3,8 +3,6 @@
 python examples/search_documents.py
 """
 
-from __future__ import annotations
-
 from array import array
 from zlib import crc32
 

@@ -4,8 +4,6 @@ python examples/sensor_readings.py            # on an engine in this process
 python examples/sensor_readings.py 6379       # on the node at that port; replaces its keys example:temperature:*
 """
 
-from __future__ import annotations
-
 import math
 import sys
 import time

@@ -6,8 +6,6 @@ any machine.
     python examples/simulate_failure.py
 """
 
-from __future__ import annotations
-
 import shardkv
 
 

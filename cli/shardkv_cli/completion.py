@@ -1,7 +1,5 @@
 """Completion in the shell for both commands: ``source <(shardkv-admin completion bash)``."""
 
-from __future__ import annotations
-
 import os
 from typing import Any, Final
 

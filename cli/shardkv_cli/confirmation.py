@@ -1,7 +1,5 @@
 """Asks the operator before a command changes something."""
 
-from __future__ import annotations
-
 import click
 
 

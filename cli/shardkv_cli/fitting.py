@@ -1,7 +1,5 @@
 """A table that drops its least important columns if the terminal is too narrow."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """What modules keep beside the keys, such as search indexes, as requests for ``restore`` and ``import``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from random import Random
 from typing import Final

@@ -1,7 +1,5 @@
 """Numeric option types."""
 
-from __future__ import annotations
-
 from math import isnan
 from typing import Any
 

@@ -1,7 +1,5 @@
 """``python -m shardkv_cli.reference``: writes docs/admin.md from the declarations of the subcommands."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Iterable
 from typing import Final

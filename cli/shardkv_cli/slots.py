@@ -1,7 +1,5 @@
 """Hash slots, and inclusive ranges of them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 SLOTS = 16384

@@ -6,8 +6,6 @@ is passed on to a node that runs and answered by ``{"signalled": 12}``; ``{"ende
 has ended. The process and all its nodes exit when its parent does, even if that is killed.
 """
 
-from __future__ import annotations
-
 import gc
 import importlib
 import json

@@ -4,8 +4,6 @@ All of it is reached as ``shardkv.Server``, ``shardkv.Cluster``, ``shardkv.clien
 ``plugin``. Each part is imported when it is first used: pytest loads this package in every run. PYTEST_DONT_REWRITE
 """
 
-from __future__ import annotations
-
 import gc
 import sys
 from importlib import import_module

@@ -1,7 +1,5 @@
 """The clock of an engine under test: the machine's, until a test advances or freezes it."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta

@@ -4,8 +4,6 @@ A node needs real files. So does an import: a module that is first imported unde
 read its data files, and is removed from ``sys.modules`` after the test.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """Hash slots of keys, for tests."""
 
-from __future__ import annotations
-
 from shardkv.keyspace.slots import key_slot
 
 

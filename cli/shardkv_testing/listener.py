@@ -1,7 +1,5 @@
 """Real sockets in front of an engine in this process, for other processes and other client libraries."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress

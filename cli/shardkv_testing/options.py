@@ -1,7 +1,5 @@
 """Node options as Python keywords: ``maxmemory="10mb"``, ``appendonly=True``, ``save=("900 1", "300 10")``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 

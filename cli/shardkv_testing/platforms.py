@@ -1,7 +1,5 @@
 """What the in-process engine needs of the system, where Windows differs from the others."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import sys

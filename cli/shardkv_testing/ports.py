@@ -1,7 +1,5 @@
 """Finds a client port whose bus port (10000 above) is free too."""
 
-from __future__ import annotations
-
 import errno
 import os
 import random

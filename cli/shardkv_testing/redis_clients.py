@@ -1,7 +1,5 @@
 """redis-py's clients on an engine in this process."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

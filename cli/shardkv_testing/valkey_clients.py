@@ -1,7 +1,5 @@
 """valkey-py's clients on an engine in this process."""
 
-from __future__ import annotations
-
 import valkey.asyncio.client
 import valkey.asyncio.connection
 import valkey.client

@@ -1,7 +1,5 @@
 """The commands as rules see them: names, subcommands and categories."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any, Protocol
 

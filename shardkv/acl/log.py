@@ -1,7 +1,5 @@
 """The ACL LOG: denied requests, newest first, with repeats grouped."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -7,8 +7,6 @@ performed at once: routes that add no slots, pauses, deletions, answers and log 
 A leader's change of its in-sync set delays no effect. The machine is told when it is on disk, and counts it only then.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 from typing import Protocol

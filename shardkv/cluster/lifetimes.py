@@ -4,8 +4,6 @@
 events is a field of ``Core`` itself.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from .clients.replica_lag import ReplicaLag

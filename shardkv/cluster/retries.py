@@ -4,8 +4,6 @@ The answer may only be late, because one of the two nodes is overloaded. Asking 
 that load. So the pauses grow, and an answer to any of the attempts counts.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from .timing import FIRST_RETRY, INSTANT, RENEWAL, SLOW_ANSWER

@@ -17,8 +17,6 @@ to these phases when one of them runs out. Without ``durability quorum`` it need
 A primary with replicas but without slots goes through the same phases, and ends in IDLE.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from .clients.front import front_of

@@ -1,7 +1,5 @@
 """The records in which the cluster machine keeps its state about the nodes of a cluster."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from .bus.messages import COUNTER_NAMES

@@ -1,7 +1,5 @@
 """The core commands. Importing this package imports every command module and fills ``declaration.spec.TABLE``."""
 
-from __future__ import annotations
-
 from ..declaration.spec import TABLE as TABLE
 from .arrays import aggregating, searching, writing
 from .arrays import reading as array_reading

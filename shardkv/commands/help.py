@@ -3,8 +3,6 @@
 This module is imported last, so that all containers are already declared.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

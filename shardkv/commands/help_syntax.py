@@ -1,7 +1,5 @@
 """The syntax of a subcommand as HELP writes it: ``<value>``, ``(A|B)``, ``[<optional> ...]``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

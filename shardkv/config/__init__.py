@@ -1,7 +1,5 @@
 """Configuration: option declarations, config file and command line parsing, and support for CONFIG."""
 
-from __future__ import annotations
-
 from .options import Config
 from .schema import ConfigFault, Line, Option, fault_line
 

@@ -1,7 +1,5 @@
 """The grammar of redis-server's command line: ``[FILE] [-] [--option value ...] ...``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final

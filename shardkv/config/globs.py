@@ -1,7 +1,5 @@
 """Glob patterns for CONFIG GET: ``*``, ``?``, ``[a-z]``, ``[^a]`` and backslash escapes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Keeps keys out of the log, if ``hide-user-data-from-log`` says so."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

@@ -1,7 +1,5 @@
 """Generates the option reference in Markdown and as a commented redis.conf."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import groupby
 from textwrap import wrap

@@ -1,7 +1,5 @@
 """Cluster seeds: hostnames or addresses of nodes, with their ports."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from ipaddress import ip_address

@@ -1,7 +1,5 @@
 """Templates with ``{names}`` to fill in; ``{{`` stands for a brace."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from typing import Final

@@ -4,8 +4,6 @@
 the flags to plain booleans at import.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Flag, auto
 from typing import Final

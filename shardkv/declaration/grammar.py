@@ -8,8 +8,6 @@ Trees are built with the constructors at the end of this file. For example, ``SE
     maybe(one_of("expiration", integer("seconds", token="EX"), ..., flag("KEEPTTL")))
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum

@@ -1,7 +1,5 @@
 """What a command concerns in a cluster that stands for one server. ``state/sharding/ways.py`` routes by it."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The commands that one engine serves: the core's and those of its modules."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ..acl.catalog import Catalog

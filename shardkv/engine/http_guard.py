@@ -1,8 +1,6 @@
 """Closes connections that send HTTP. A web page can make a browser send a request to a node on localhost, and the lines
 of its body would run as inline commands. Every such request has ``POST`` or ``Host:`` before its body."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:

@@ -4,8 +4,6 @@ It looks up the command, passes it through the gates (``gates.py``), runs it (``
 encoded reply to ``session.out``.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from ..errors import ReplyError

@@ -1,8 +1,6 @@
 """The command reference, generated from the declarations: ``python -m shardkv.engine.reference`` prints it.
 With the argument ``options`` or ``conf`` it prints the references of the options."""
 
-from __future__ import annotations
-
 import sys
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The clients whose replies have been made, and not yet sent or held."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ..state.context import Context

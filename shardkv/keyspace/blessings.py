@@ -1,7 +1,5 @@
 """The keys of a database that BLESS protects from eviction. A blessing lasts until its key is removed."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Iterator
 from itertools import chain

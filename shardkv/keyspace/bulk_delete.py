@@ -1,7 +1,5 @@
 """Deletes many keys at once, for eviction and expiry."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 

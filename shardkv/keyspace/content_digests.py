@@ -4,8 +4,6 @@ A digest does not depend on a value's encoding, or on the order of its elements 
 must match Redis's, it covers expiry times and consumer groups, and it is fast enough for a node that serves clients.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from itertools import islice

@@ -4,8 +4,6 @@ A database lists the keys that may have one (``Database.extended``), so that a s
 over all keys. A background step revisits them, drops stale keys from the list and expires idempotent IDs.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from ..values.arrays import ArrayValue

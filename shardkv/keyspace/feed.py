@@ -4,8 +4,6 @@ It records keys, not events. A reader looks at what is stored now, so writes, ex
 are one case, and reading a key twice is harmless.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from typing import Final

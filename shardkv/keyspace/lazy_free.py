@@ -9,8 +9,6 @@ and the pending memory together have grown by more than ``allowance`` since the 
 drops a value frees it itself.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass

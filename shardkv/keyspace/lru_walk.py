@@ -5,8 +5,6 @@ A cursor cycles through the buckets of all slots. The keys that it passes are ra
 examined once per cycle however uneven the slots are.
 """
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect, bisect_left
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """A table of key prefixes whose lookups do not depend on how many it has."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Hashable, Iterator
 from typing import Any, Final

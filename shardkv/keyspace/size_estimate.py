@@ -1,7 +1,5 @@
 """The memory that a key takes, in bytes: exact for the blocks of the compiled table, estimated for objects."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from .table import key_weight

@@ -1,7 +1,5 @@
 """Finds a hash tag for a slot: the first of the shortest alphanumeric ones."""
 
-from __future__ import annotations
-
 from binascii import crc_hqx
 from functools import cache
 from itertools import product

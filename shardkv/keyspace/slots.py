@@ -4,8 +4,6 @@ CRC16/XMODEM of the key, or of its hash tag: the bytes between the first ``{`` a
 are any.
 """
 
-from __future__ import annotations
-
 from binascii import crc_hqx
 from typing import TYPE_CHECKING, Final
 

@@ -3,8 +3,6 @@
 They are indexed and iterated like a dense database's lists of all slots, which are faster. They cannot be sliced.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from functools import partial

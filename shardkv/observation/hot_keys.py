@@ -1,7 +1,5 @@
 """HOTKEYS: one measurement of the CPU time and network traffic of each key, in bounded memory."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from heapq import nlargest

@@ -12,8 +12,6 @@ Times are Unix seconds and durations are milliseconds. Each event keeps its last
 longest within any one second.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable
 from typing import Final

@@ -1,7 +1,5 @@
 """Formats a request as a MONITOR line, escaping all bytes that are not printable ASCII."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The largest value of the last few seconds."""
 
-from __future__ import annotations
-
 from typing import Final
 
 #: A value counts for this many seconds, as in Redis's ``client_recent_max_input_buffer``.

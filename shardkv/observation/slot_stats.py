@@ -1,7 +1,5 @@
 """CPU time and client traffic per slot, since this node took over the slot."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Callable, Iterator
 from typing import Final

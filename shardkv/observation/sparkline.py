@@ -1,7 +1,5 @@
 """An ASCII bar chart: one column per sample, four rows high, with vertical labels below."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """A histogram of waits with fixed buckets, so that Prometheus can add up those of several nodes."""
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left
 from typing import Final

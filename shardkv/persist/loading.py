@@ -1,7 +1,5 @@
 """Loading progress, as INFO reports it while clients get LOADING."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -1,7 +1,5 @@
 """Keyspace events that name the fields of a hash: the letters S, T, I and V of ``notify-keyspace-events``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 

@@ -1,7 +1,5 @@
 """The channels on which Redis Sentinel tells clients about failovers. Clients believe what they read there."""
 
-from __future__ import annotations
-
 from typing import Final
 
 _EVENTS: Final = b"""

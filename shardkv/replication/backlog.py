@@ -5,8 +5,6 @@ Offsets count from 1. The backlog holds bytes ``first`` to ``end``, so it can se
 A full block never changes, and a replica that resumes is sent the blocks themselves.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from itertools import islice
 from typing import Final

@@ -5,8 +5,6 @@ promoted replica starts a new history and keeps the old id as its second id, val
 The old primary's other replicas can then continue without a full sync (PSYNC2).
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from ..extensions import SharedField

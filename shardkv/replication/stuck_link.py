@@ -9,8 +9,6 @@ the replica dials anew too, which costs a partial resynchronization.
 A single connection can also die without an outage, for example when a firewall forgets it. ``SilenceWatch`` finds that.
 """
 
-from __future__ import annotations
-
 from math import inf
 from typing import Final
 

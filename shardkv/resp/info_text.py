@@ -1,7 +1,5 @@
 """The text format of INFO."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from functools import lru_cache

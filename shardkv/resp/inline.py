@@ -1,7 +1,5 @@
 """Splits an inline request at spaces, with shell-like quoting (Redis's sdssplitargs)."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -3,8 +3,6 @@
 A proxy only needs to know where each reply ends, and passes its bytes on unchanged.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from ..extensions import is_compiled

@@ -1,7 +1,5 @@
 """Encodes requests for the AOF, replicas and peers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, cast
 

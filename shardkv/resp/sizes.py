@@ -1,7 +1,5 @@
 """How many bytes a request has on the wire."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 

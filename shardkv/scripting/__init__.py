@@ -17,8 +17,6 @@ The interpreter is plain Lua 5.1.5. Each item names one of its faults, and then 
   and their metatables are read-only. There is no ``getfenv`` or ``setfenv``.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..errors import ReplyError

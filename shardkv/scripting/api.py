@@ -5,8 +5,6 @@ same exception and leaves the text in ``_raised`` for the sandbox, so that no Py
 is checked before a value is passed to Lua (see ``memory``).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from hashlib import sha1

@@ -4,8 +4,6 @@ An argument is what lupa makes of a Lua value: None, bool, int or float (a whole
 of lupa's. Positions are counted from 1.
 """
 
-from __future__ import annotations
-
 import re
 from math import inf, isfinite
 from typing import Any, Final

@@ -4,8 +4,6 @@ A number becomes an integer by adding 2^52 + 2^51 and taking the low half of the
 and is exact up to 2^51. Results are signed. All functions try the usual case first, small whole numbers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import reduce
 from operator import and_, or_, xor

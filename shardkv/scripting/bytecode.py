@@ -3,8 +3,6 @@
 The input is always what ``string.dump`` made in this process, never anything from outside.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import accumulate

@@ -3,8 +3,6 @@
 Only the latest ``EVALUATED_MAX`` scripts from EVAL are kept. Scripts from SCRIPT LOAD stay until SCRIPT FLUSH.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from dataclasses import dataclass, field
 from hashlib import sha1

@@ -1,7 +1,5 @@
 """Formats replies for the Lua debugger."""
 
-from __future__ import annotations
-
 from typing import Final
 
 _ESCAPES: Final = {

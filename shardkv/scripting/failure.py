@@ -1,7 +1,5 @@
 """The error of a failed script."""
 
-from __future__ import annotations
-
 from ..errors import ReplyError
 
 

@@ -4,8 +4,6 @@ A library's code runs once, at load time, and registers its functions. Function 
 unique across libraries. A failed load changes nothing.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

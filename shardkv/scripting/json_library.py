@@ -1,7 +1,5 @@
 """The cjson library: settings and Python bindings. The implementation is in ``cjson.lua``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cached_property, partial
 from typing import Any, Final

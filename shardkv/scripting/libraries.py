@@ -1,7 +1,5 @@
 """The extra libraries for scripts (cjson, cmsgpack, struct, bit) and the modified math library."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, NamedTuple, NoReturn
 

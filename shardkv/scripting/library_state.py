@@ -1,7 +1,5 @@
 """What a library of functions remembers between calls, as bytes. The work is done in ``library_state.lua``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

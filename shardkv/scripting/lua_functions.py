@@ -15,8 +15,6 @@ The runtime must have been made with ``encoding=None`` and ``unpack_returned_tup
 ``debug`` and ``python`` are still among its globals.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Any, Final, NoReturn

@@ -1,7 +1,5 @@
 """Loads this package's Lua source files."""
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 from typing import Any, Final

@@ -4,8 +4,6 @@ They come from the generator of POSIX's ``lrand48``: 48 bits, each state the las
 ``math.randomseed`` a script gets the same numbers as on Redis.
 """
 
-from __future__ import annotations
-
 from math import floor
 from typing import Any, Final
 

@@ -8,8 +8,6 @@ to as much again as is in use. So if more than about half of the limit is in use
 as long as Python has control, and restored before the script goes on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from traceback import clear_frames
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The cmsgpack library: argument checks and Python bindings. The implementation is in ``cmsgpack.lua``."""
 
-from __future__ import annotations
-
 from functools import cached_property
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """The engine interface behind the ``redis`` table."""
 
-from __future__ import annotations
-
 from typing import Any, Protocol
 
 

@@ -14,8 +14,6 @@ The new instructions need ``select`` and the set of the sandbox's functions. The
 ``sandbox.lua`` keeps them among the methods of strings, which every function can reach and no script can change.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Final
 

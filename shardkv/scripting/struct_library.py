@@ -4,8 +4,6 @@ A format is parsed once into cached steps, each with a size, alignment and byte 
 step that raises when it is reached, as in C.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """The engine's time. It reads no clock: the node sets the time once for each batch of requests."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ..extensions import SharedField

@@ -1,7 +1,5 @@
 """Pausing all requests, or only writes. Each reason for a pause has its own end time."""
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import Final
 

@@ -3,8 +3,6 @@
 This is Redis's ``call``. The compiled equivalent is ``invoke`` in ``engine/fast_path/core_parts/python_commands.pxi``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Unexpected exceptions, of a module's code or of our own: which are contained, and how they are logged."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from traceback import format_exception

@@ -1,7 +1,5 @@
 """What a client sees of the cluster. Its port offers a mode, and ``Session.refresh`` decides whether it has it."""
 
-from __future__ import annotations
-
 from enum import Enum
 
 

@@ -1,7 +1,5 @@
 """Replies of many random elements with repeats: the negative count of SRANDMEMBER and its kin."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Sequence
 from typing import Any, Final
 

@@ -3,8 +3,6 @@
 Clients enable features by the server's name and version, so both report Redis. INFO has a separate field for shardkv.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from .. import __version__

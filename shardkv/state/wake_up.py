@@ -1,7 +1,5 @@
 """The time at which the event loop wakes up next."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The interface to the process: files, sockets, forks and the clock. Tests provide their own implementation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, NotRequired, Protocol, TypedDict
 

@@ -1,7 +1,5 @@
 """Errors for corrupt encoded values."""
 
-from __future__ import annotations
-
 from ..errors import ReplyError
 
 

@@ -5,8 +5,6 @@ until it has too many fields or too long a value, and a ``hashtable`` from then 
 fields such as a job or a session, still has the compact encoding.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
 from typing import TYPE_CHECKING, ClassVar, Final, Protocol

@@ -1,7 +1,5 @@
 """The pages that hold the keys and elements of all engines of a process. Without ``pages`` there are none."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 

@@ -5,8 +5,6 @@ as one integer: bit ``j`` is 0 where the row grows at column ``j + 1``. A row ta
 integers, and the walk back needs no more than these bits.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -4,8 +4,6 @@ As in Redis a list begins as a ``listpack``, one ``Pack``. It becomes a ``Quickl
 limit of one node, and goes back once it is down to one node that is half full.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import chain
 from typing import Final, Self

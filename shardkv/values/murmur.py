@@ -1,7 +1,5 @@
 """MurmurHash64A, the hash function of HyperLogLog."""
 
-from __future__ import annotations
-
 from struct import unpack_from
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The order of a large sorted set in pure Python; ``order`` has the same interface."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Self
 

@@ -5,8 +5,6 @@ entry, where the fast path edits them with the same functions. The classes here 
 containers.
 """
 
-from __future__ import annotations
-
 import sys
 from array import array
 from bisect import bisect_left

@@ -3,8 +3,6 @@
 ``fill`` is the current ``list-max-listpack-size``: the elements of a node, or -1 to -5 for 4 to 64 KiB.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final

@@ -4,8 +4,6 @@ Four registers fill three bytes, the first in the lowest bits. Packing, unpackin
 registers are done on all of them at once: by translation tables and on integers of 16384 bytes.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 #: How many registers there are, and how many low bits of a hash choose one.

@@ -5,8 +5,6 @@ xy+1, ``1vvvvvxx`` (VAL) a run of x+1 registers of value v+1. The encoding depen
 Redis's exactly.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final

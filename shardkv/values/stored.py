@@ -3,8 +3,6 @@
 A string is a plain ``bytes``, ``int`` or ``bytearray``; any other value is an object with these methods.
 """
 
-from __future__ import annotations
-
 from typing import Any, Protocol, Self
 
 from .strings import string_encoding

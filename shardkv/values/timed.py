@@ -3,8 +3,6 @@
 A compact collection has the time at the end of each row. A large one has ``Deadlines`` beside its elements.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, Self, cast
 

@@ -1,7 +1,5 @@
 """A set whose members can expire. It is a class of its own, so that other sets need neither its memory nor checks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import ClassVar
 

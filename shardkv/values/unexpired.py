@@ -1,7 +1,5 @@
 """A view of a large hash or set that hides its expired fields, for a node that may not delete them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cached_property
 from itertools import filterfalse

@@ -1,7 +1,5 @@
 """Ordering byte strings by numbers, as SORT does."""
 
-from __future__ import annotations
-
 import re
 from array import array
 from collections.abc import Iterable

@@ -4,8 +4,6 @@ It runs in process, with ``maxmemory``, a client that caches all keys, keyspace 
 path is off: it leaves long requests to Python, and that step would look like growth.
 """
 
-from __future__ import annotations
-
 import gc
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The CPU time of tests on an engine in their process, beside the same tests on fakeredis."""
 
-from __future__ import annotations
-
 import resource
 import subprocess
 import sys

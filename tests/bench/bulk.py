@@ -1,7 +1,5 @@
 """The time of many commands in one script and in one transaction, compared with redis-server."""
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

@@ -1,7 +1,5 @@
 """For each built-in type, the resident memory of a full cache whose values change in size."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Final

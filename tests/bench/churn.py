@@ -5,8 +5,6 @@ valid and invalid, alone and in transactions, from changing clients, takes a sna
 ``library_memory.py`` compares resident with counted memory.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 import time

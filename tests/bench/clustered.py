@@ -2,8 +2,6 @@
 atomic slot migration against Valkey. Each pair is measured in the same run.
 """
 
-from __future__ import annotations
-
 import itertools
 import statistics
 import subprocess

@@ -2,8 +2,6 @@
 pipelines. Each is compared with redis-server with the same options.
 """
 
-from __future__ import annotations
-
 import socket
 import time
 from collections.abc import Iterator

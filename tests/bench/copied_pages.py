@@ -1,7 +1,5 @@
 """For each built-in type, the memory that a snapshot copies although no client writes."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -3,8 +3,6 @@
 Each wait is seen through a socket that the node writes to or closes, because a request would wake the node.
 """
 
-from __future__ import annotations
-
 import socket
 import time
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """One shard behind endpoint ports beside a standalone node, each with two replicas; and relaying beside HAProxy."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 import time

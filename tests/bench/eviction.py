@@ -4,8 +4,6 @@ Hit rates come from a cache-aside workload (GET, then SET on a miss). Both serve
 same number of keys.
 """
 
-from __future__ import annotations
-
 import random
 import socket
 import time

@@ -5,8 +5,6 @@ policy they are blessed; Redis 8.8 lacks BLESS, so it then runs the volatile pol
 evictable key refuses each SET.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator, Sequence
 from itertools import product

@@ -1,7 +1,5 @@
 """A million set members with expiry times, beside a million such hash fields with a value of one byte."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Start-up times of the test fixtures: an in-process client, a node, a cluster, and the plugin itself."""
 
-from __future__ import annotations
-
 import json
 import statistics
 import subprocess

@@ -1,7 +1,5 @@
 """Saving, copying and restarting a gigabyte of mixed data beside Redis 8.8, while a client writes."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterator

@@ -5,8 +5,6 @@ through reads. pyroaring stores bitmaps and search indexes, sortedcontainers sto
 encode streams and JSON.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import count
 from random import Random

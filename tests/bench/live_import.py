@@ -3,8 +3,6 @@
 The CPU time of an import is that of the tool, the source with its snapshot process, and the target.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

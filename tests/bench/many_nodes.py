@@ -1,7 +1,5 @@
 """What a node costs as its cluster grows, beside Redis 8.8. Each shard has a node on each of three hosts."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack

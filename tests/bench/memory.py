@@ -1,7 +1,5 @@
 """What data costs in memory: the growth of the resident memory of each server for the same data."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack

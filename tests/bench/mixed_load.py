@@ -5,8 +5,6 @@ millisecond a pipeline of 20 requests for random keys is due, while a *scene* ha
 that moment, so a stall is charged to every pipeline that it delays. It means something only on a quiet machine.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """A client that sends requests which were encoded beforehand, so that it takes little of the machine's CPU."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterable
 from itertools import islice

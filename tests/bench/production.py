@@ -1,7 +1,5 @@
 """CPU time per request beside Redis 8.8 in the settings of production: ACL rules, TLS, caching, events and scripts."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """CPU time at rest: one server, and the six of a cluster together, beside redis-server in the same seconds."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """Ten million TS.ADD over 10,000 series with a retention period: does memory stay level, and do requests wait?"""
 
-from __future__ import annotations
-
 import math
 import socket
 from collections.abc import Iterator

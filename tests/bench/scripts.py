@@ -1,8 +1,6 @@
 """What scripts cost beside redis-server: EVALSHA of one GET, of ten INCRs, of a plain loop; and ten thousand scripts in
 the cache."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 from hashlib import sha1

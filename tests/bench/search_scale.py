@@ -1,7 +1,5 @@
 """Search with a million small documents: how costs grow, how long others wait, and what other writes lose."""
 
-from __future__ import annotations
-
 import re
 import socket
 from collections.abc import Iterable, Iterator

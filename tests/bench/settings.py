@@ -4,8 +4,6 @@ A setting is one row of ``SETTINGS_BY_NAME``: what is done to both servers first
 requests are sent, and whose CPU time counts.
 """
 
-from __future__ import annotations
-
 import resource
 import statistics
 from collections.abc import Callable, Iterator, Sequence

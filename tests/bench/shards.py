@@ -1,7 +1,5 @@
 """The endpoint port of three shards: what the order of pipelines and scripts with a hash tag cost."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

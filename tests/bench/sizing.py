@@ -1,7 +1,5 @@
 """What a full cache needs of its machine: memory and disk, as multiples of ``maxmemory``."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 Both servers are filled with a million elements, and then get reads and writes of random keys in pipelines of 16.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

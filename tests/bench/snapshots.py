@@ -2,8 +2,6 @@
 background save.
 """
 
-from __future__ import annotations
-
 import random
 import shutil
 import time

@@ -1,7 +1,5 @@
 """redis-benchmark's tests on a node, on redis-server and on the servers of ``--beside``, all in one run."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

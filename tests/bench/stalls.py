@@ -5,8 +5,6 @@ or a million keys expire in one second. A busy machine causes waits too, so the 
 CPU time during a single wait. Both processes get real-time priority where permitted.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Iterator

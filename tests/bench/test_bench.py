@@ -1,7 +1,5 @@
 """Tests of the benchmarks' runner and verdicts, and short forms of some tables."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.bench import __main__ as runner

@@ -1,7 +1,5 @@
 """``io-threads`` beside Valkey 9.1, by CPU time per thread: the busiest one limits a machine that has enough cores."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from functools import partial

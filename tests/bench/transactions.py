@@ -1,7 +1,5 @@
 """What transactions across shards cost: an EXEC over two shards beside one forwarded request."""
 
-from __future__ import annotations
-
 import selectors
 import statistics
 import time

@@ -1,7 +1,5 @@
 """Vector sets beside redis-server's: the CPU time of VADD and VSIM, and how many of the nearest are found."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from random import Random
 from typing import Final

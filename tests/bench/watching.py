@@ -1,7 +1,5 @@
 """The cost of monitoring a node: CPU time, and the longest step that blocks clients."""
 
-from __future__ import annotations
-
 import statistics
 import time
 from collections.abc import Callable, Iterator

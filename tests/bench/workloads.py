@@ -3,8 +3,6 @@
 With ``-t lrange_100`` instead, the pushes that redis-benchmark makes before that test would count in its CPU time.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 RANDOM = "__rand_int__"  # redis-benchmark puts a number of twelve digits here, another for each request

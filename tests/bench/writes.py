@@ -1,7 +1,5 @@
 """What the AOF, a replica and ``durability quorum`` each add to SET. A server is compared with itself without them."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The oracles for random tests, which run many examples in one test, and for clusters."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

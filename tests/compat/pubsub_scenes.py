@@ -1,7 +1,5 @@
 """Compares what subscribers get from shardkv and from Redis."""
 
-from __future__ import annotations
-
 from tests.compat.versions import meant
 from tests.support.differential import requests_of, server_time
 from tests.support.engine_client import BEGIN, EngineClient

@@ -1,7 +1,5 @@
 """Whatever a source has accepted can be taken from its AOF or its stream, also if a client of shardkv is refused it."""
 
-from __future__ import annotations
-
 from itertools import product
 
 import pytest

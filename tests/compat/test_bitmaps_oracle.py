@@ -1,7 +1,5 @@
 """Bitmaps and bitfields beside redis-server 7.0, and beside valkey-server 9.1 for newer behaviour."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 from hypothesis.strategies import SearchStrategy

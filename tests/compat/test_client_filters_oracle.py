@@ -3,8 +3,6 @@ valkey-server; and what a line of CLIENT LIST says of a client's last request.
 
 An ID without a number at the end is a syntax error here; Valkey takes it for no ids."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from random import Random

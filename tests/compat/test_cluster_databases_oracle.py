@@ -1,7 +1,5 @@
 """What came to clusters after Redis 7.0, beside valkey-server 9.1: numbered databases and CLUSTER SLOT-STATS."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Slot migration between two nodes, compared with redis-server 7.0."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.cluster_sides import Side, agree

@@ -1,7 +1,5 @@
 """What one node of a cluster serves, redirects and refuses, beside redis-server 7.0."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.cluster_sides import Side, agree

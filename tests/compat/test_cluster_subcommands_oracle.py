@@ -1,7 +1,5 @@
 """Every subcommand of CLUSTER, and how it is refused, beside redis-server 7.0."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.cluster_sides import Side, agree

@@ -1,7 +1,5 @@
 """CLUSTERSCAN answers as valkey-server 9.1 does, and a full scan returns every key of all nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

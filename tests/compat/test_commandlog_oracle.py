@@ -1,7 +1,5 @@
 """COMMANDLOG compared with valkey-server: the entries, their sizes, and the queries."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """CONFIG REWRITE beside redis-server's: the same file, the same changes, the same text."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

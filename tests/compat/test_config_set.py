@@ -1,7 +1,5 @@
 """CONFIG GET and CONFIG SET beside redis-server's: the same values, the same refusals."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

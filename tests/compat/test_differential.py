@@ -3,8 +3,6 @@
 ``python -m tests.compat.machine`` searches with new ones.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.compat.machine.cases import Case, Difference

@@ -1,7 +1,5 @@
 """The differential machine generates every command with each option, and each succeeds at least once."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from random import Random

@@ -3,8 +3,6 @@
 The rows of a context run in order and share their state.
 """
 
-from __future__ import annotations
-
 import csv
 from collections.abc import Sequence
 from pathlib import Path

@@ -3,8 +3,6 @@
 With ``maxmemory 1`` both servers are over the limit, whatever their overhead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import hiredis

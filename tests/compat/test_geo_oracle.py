@@ -1,7 +1,5 @@
 """Geospatial commands compared with redis-server 7.0: scores, digits and result order."""
 
-from __future__ import annotations
-
 from random import Random
 
 from hypothesis import given

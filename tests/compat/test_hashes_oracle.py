@@ -1,7 +1,5 @@
 """Hash commands answer as redis-server does; those on the expiry of fields as valkey-server, but for its texts."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from hypothesis import given

@@ -1,7 +1,5 @@
 """HELP writes the syntax of subcommands as redis-server does."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.engine_client import EngineClient

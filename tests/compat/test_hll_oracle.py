@@ -1,7 +1,5 @@
 """HyperLogLog beside redis-server 7.0: not only the counts, the strings are the same byte by byte."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

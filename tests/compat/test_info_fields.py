@@ -1,7 +1,5 @@
 """The fields of INFO against those of redis-server 7.0, section by section and in its order."""
 
-from __future__ import annotations
-
 import csv
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """Generic key commands answer as redis-server does, byte for byte."""
 
-from __future__ import annotations
-
 import re
 
 from hypothesis import given

@@ -1,7 +1,5 @@
 """Lists beside redis-server 7.0, and beside valkey-server 9.1 for newer behaviour."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

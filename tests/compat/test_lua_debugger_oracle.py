@@ -1,7 +1,5 @@
 """redis-cli --ldb shows the same output with a node as with redis-server."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

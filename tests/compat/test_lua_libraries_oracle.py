@@ -3,8 +3,6 @@
 What is not compared: a negative zero that a script hands over, or gets, outside of a table loses its sign.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from pathlib import Path

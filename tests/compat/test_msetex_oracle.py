@@ -1,7 +1,5 @@
 """MSETEX answers as valkey-server 9.1 does."""
 
-from __future__ import annotations
-
 from tests.support.differential import agree
 from tests.support.oracle import Valkey
 

@@ -1,7 +1,5 @@
 """Keyspace events and what is propagated, row by row as ``effects-7.0.tsv`` has it: measured on redis-server 7.0."""
 
-from __future__ import annotations
-
 import csv
 import re
 from pathlib import Path

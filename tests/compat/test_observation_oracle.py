@@ -1,7 +1,5 @@
 """SLOWLOG, LATENCY, MEMORY and MONITOR beside redis-server."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -5,8 +5,6 @@ A line of a script is a request with the name of its connection before it. ``$a`
 After every line all connections are read, and must have got the same bytes from both servers.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.compat.pubsub_scenes import RESP2, RESP3, Cast, agree

@@ -1,7 +1,5 @@
 """What Redis gained from 8.4 to 8.8: 73 recorded scenarios of 8.8.0, and its command table."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The replication stream and the commands around it, byte for byte beside redis-server's."""
 
-from __future__ import annotations
-
 import csv
 import re
 import time

@@ -1,7 +1,5 @@
 """The shape of every reply in both protocols, row by row as ``resp3-7.0.tsv`` has it: measured on redis-server 7.0."""
 
-from __future__ import annotations
-
 import csv
 from pathlib import Path
 from typing import Final

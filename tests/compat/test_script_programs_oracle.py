@@ -3,8 +3,6 @@
 Each is driven by the same drawn calls on both sides; the replies are compared byte by byte, and at the end the data.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from random import Random

@@ -3,8 +3,6 @@
 Server-specific information differs, as do the help texts and summaries, which are our own.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.config import Config

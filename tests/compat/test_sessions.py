@@ -1,7 +1,5 @@
 """A short, fixed run of ``tests.compat.sessions``, with one seed for each kind of eviction."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.compat.sessions.comparison import compare, servers

@@ -1,7 +1,5 @@
 """Set commands answer as redis-server does; their encodings, which changed in 7.2, are compared with valkey-server."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -3,8 +3,6 @@
 A reply may also be that of a standalone node: where that differs from Redis's is the subject of ``test_differential``.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import ExitStack

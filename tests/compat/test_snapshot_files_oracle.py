@@ -1,7 +1,5 @@
 """Nodes and redis-servers load each other's files, running in turn in the same directory."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from struct import pack

@@ -1,7 +1,5 @@
 """SORT beside redis-server."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 from hypothesis.strategies import SearchStrategy

@@ -3,8 +3,6 @@
 One difference is intended: an approximate trim with DELREF or ACKED takes whole nodes here, and nothing there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 

@@ -12,8 +12,6 @@ The lag of a group behind deleted entries was put right in 7.4 only, so it is no
 have it).
 """
 
-from __future__ import annotations
-
 import re
 from random import Random
 

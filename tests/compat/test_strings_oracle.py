@@ -1,7 +1,5 @@
 """String commands answer as redis-server does, byte for byte."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -3,8 +3,6 @@
 Which of equally distant elements come first is not compared, nor how Redis spells the name in an error.
 """
 
-from __future__ import annotations
-
 import re
 import struct
 from collections.abc import Iterator

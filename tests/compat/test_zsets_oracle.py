@@ -4,8 +4,6 @@ Against 7.0 only scores are used that it writes as 7.4 does: 0.1 is ``0.10000000
 ZADD has long members behind the first: it looks at all of them when it chooses an encoding, and Redis at the first.
 """
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

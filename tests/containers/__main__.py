@@ -7,8 +7,6 @@ without a network to test. It needs root and Debian, and has been run only with 
 the images for the next run. Each test module here covers the image, compose.yaml, the units or the manifest.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

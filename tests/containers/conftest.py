@@ -1,7 +1,5 @@
 """These tests run only in the sandbox of ``make containers``."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Hosts that boot systemd under systemd-nspawn, and on which shardkv is installed by the manual's commands."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ The stand-in runs the containers of each pod with podman, as the API server desc
 their readiness probes. It has no volumes but folders, no DNS but a hosts file, and no liveness probes or Services.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os

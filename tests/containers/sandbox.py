@@ -5,8 +5,6 @@ builds need the network for apt and pip. The tests then get a network namespace 
 their bridges and firewall rules never touch the machine's.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress

@@ -1,7 +1,5 @@
 """compose.yaml under podman-compose."""
 
-from __future__ import annotations
-
 import pytest
 from redis import RedisCluster
 

@@ -1,7 +1,5 @@
 """The manifest with a real API server and controllers, under the Pod Security level ``restricted``."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -4,8 +4,6 @@
 with ``durability quorum``.
 """
 
-from __future__ import annotations
-
 import argparse
 from contextlib import ExitStack
 

@@ -1,7 +1,5 @@
 """The nodes of these tests must serve their metrics throughout."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """The servers that are compared under the same faults."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from tests.support.oracle import Redis88

@@ -1,7 +1,5 @@
 """A node whose system calls fail, and ways to look at it."""
 
-from __future__ import annotations
-
 import errno
 import json
 import mmap

@@ -5,8 +5,6 @@ is what ``contradiction`` needs. A register is the last element of a list, which
 of registers is used for a limited time.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 import threading

@@ -5,8 +5,6 @@ have its shard's current data, and ``check`` must pass. The seed draws the durab
 the restart is a crash. Redis runs without files, because it loads its old keys from them.
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections import Counter
 from contextlib import ExitStack

@@ -7,8 +7,6 @@ the events and the restart, because the next write would hide many faults. Repli
 restart may lose writes, but it must lose the same ones on every copy.
 """
 
-from __future__ import annotations
-
 import argparse
 import secrets
 import time

@@ -1,7 +1,5 @@
 """Fault scenarios for a cluster under load. Each leaves the cluster healthy."""
 
-from __future__ import annotations
-
 import shutil
 import time
 from collections.abc import Callable

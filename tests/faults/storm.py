@@ -6,8 +6,6 @@ between them, and now and then all lose their power. Clients live on the nodes' 
 with ``durability quorum`` has lost an acknowledged write or violated linearizability.
 """
 
-from __future__ import annotations
-
 import argparse
 import heapq
 import random

@@ -1,7 +1,5 @@
 """SIGKILL at hundreds of moments, under each fsync policy, with and without a rewrite in progress."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from random import Random

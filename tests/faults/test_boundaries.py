@@ -1,7 +1,5 @@
 """A random sample of the edge values that ``make faults`` tries in full."""
 
-from __future__ import annotations
-
 import gc
 from types import FrameType
 

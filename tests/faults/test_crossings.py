@@ -1,7 +1,5 @@
 """Each scene of ``crossings`` once. ``make faults`` plays them for minutes, with a new seed."""
 
-from __future__ import annotations
-
 import os
 from random import Random
 

@@ -3,8 +3,6 @@
 SHARDKV_SEED chooses the data and the damage.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable
 from pathlib import Path

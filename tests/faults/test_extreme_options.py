@@ -1,7 +1,5 @@
 """No value that an option accepts ends a node or locks its clients out."""
 
-from __future__ import annotations
-
 import re
 from itertools import cycle
 

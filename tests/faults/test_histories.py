@@ -1,7 +1,5 @@
 """A short run of ``tests.faults.histories``: each kind of fault once, with transactions before, during and after."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.faults.histories.clients import Workload

@@ -3,8 +3,6 @@
 Clients write while faults strike, and an operator follows the tool's advice. SHARDKV_SEED chooses writes and faults.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

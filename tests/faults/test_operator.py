@@ -1,7 +1,5 @@
 """One short seed of the obedient operator (``operator``). ``make faults`` runs it with new seeds."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

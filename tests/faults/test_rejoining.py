@@ -1,7 +1,5 @@
 """A node that has left a cluster serves none of its old keys, and can come back at once (``rejoining.py``)."""
 
-from __future__ import annotations
-
 import random
 from concurrent.futures import ThreadPoolExecutor
 

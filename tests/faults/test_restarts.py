@@ -1,7 +1,5 @@
 """Each kind of restart once. ``make faults`` plays random rounds for minutes, with a new seed."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

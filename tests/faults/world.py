@@ -1,7 +1,5 @@
 """A cluster of three primaries with a replica each, of shardkv nodes or of redis-server, and operations on it."""
 
-from __future__ import annotations
-
 import subprocess
 import time
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """An engine with the sample module."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.config import cmdline

@@ -1,7 +1,5 @@
 """A module that uses each part of the interface, and makes the mistakes that authors make."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Iterable, Iterator

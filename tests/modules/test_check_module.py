@@ -1,7 +1,5 @@
 """``check_module`` passes sound modules and finds each kind of fault."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A module's values are told to rest when they are idle."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.engine.modules.idle_values import BUSY, IDLE, IdleValues

@@ -1,7 +1,5 @@
 """A faulty command harms no other client, and replicas stay equal."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Loading and unloading modules."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The change feed, and commands that run in slices."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

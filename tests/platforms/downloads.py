@@ -1,7 +1,5 @@
 """What other platforms need, unpacked into the virtual environment: nothing is installed on the system."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 import tempfile

@@ -1,8 +1,6 @@
 """Requests whose replies must be the same bytes on every platform: an example of each command, and whatever depends
 on how C handles numbers. ``replay.py`` sends them."""
 
-from __future__ import annotations
-
 import pickle
 import re
 import struct

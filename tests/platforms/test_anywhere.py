@@ -1,8 +1,6 @@
 """What works on every platform, Windows included. This file needs only an installed shardkv and its client libraries,
 so it can be run by itself: ``pytest --noconftest``."""
 
-from __future__ import annotations
-
 import asyncio
 import multiprocessing
 import select

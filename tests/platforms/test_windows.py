@@ -1,7 +1,5 @@
 """Windows, under Wine: pip installs a checkout without a compiler, and everything in process works."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The workflow for GitHub Actions, which cannot be run here."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -2,8 +2,6 @@
 three, through one node of three shards and in process, and compares the outcomes. Then runs client libraries
 through failovers, on three nodes and on Redis with Sentinel."""
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import subprocess

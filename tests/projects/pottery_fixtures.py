@@ -1,7 +1,5 @@
 """The fixtures that pottery's tests ask for: its source distribution has no conftest.py."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

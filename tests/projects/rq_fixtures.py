@@ -4,8 +4,6 @@ A worker of rq unsubscribes before it stops its subscriber thread. If that threa
 sleeps for the minute that rq allows it, and redis-py 8.2 waits for it in ``stop``. So the sleep is shortened here.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from redis.client import PubSub

@@ -4,8 +4,6 @@ The suites connect to port 6379 and flush what they find there. Each run therefo
 in which nothing listens but the server that is started here, and a PID namespace, whose processes all end with it.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """Spreads the connections to one port over several, as a load balancer does."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Sequence

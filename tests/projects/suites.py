@@ -1,7 +1,5 @@
 """The public projects whose test suites ``make projects`` runs."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Requests for values that are embedded in their keys' entries."""
 
-from __future__ import annotations
-
 from random import Random
 
 

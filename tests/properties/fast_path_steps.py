@@ -1,7 +1,5 @@
 """Random requests for the tests of the fast path."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from hypothesis import strategies as st

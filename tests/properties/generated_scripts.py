@@ -1,8 +1,6 @@
 """Generates Lua scripts: programs with varargs, tail calls and coroutines; library calls with extreme arguments; and
 scripts that use up their memory at an awkward moment."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

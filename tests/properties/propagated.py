@@ -1,7 +1,5 @@
 """Plays random requests, and compares the state that they leave."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Random values of every type, for the tests of snapshots."""
 
-from __future__ import annotations
-
 from hypothesis import strategies as st
 
 from shardkv.config import Config

@@ -1,7 +1,5 @@
 """A rewritten AOF, read back with the AOF reader, reproduces the databases in another engine."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory

@@ -1,7 +1,5 @@
 """An array behaves as a dict does, its regular expressions as Python's, and the fast path as the Python commands."""
 
-from __future__ import annotations
-
 import re
 from random import Random
 

@@ -1,7 +1,5 @@
 """``shardkv-admin restore`` reproduces a ``backup``: keys of every type in all databases, and functions."""
 
-from __future__ import annotations
-
 from tempfile import TemporaryDirectory
 from typing import Any
 

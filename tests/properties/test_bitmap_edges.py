@@ -1,7 +1,5 @@
 """Each bit command answers for the bitmap type as for a string, also at the edges of its blocks of 65,536 bits."""
 
-from __future__ import annotations
-
 from itertools import product
 from random import Random
 

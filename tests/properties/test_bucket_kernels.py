@@ -1,7 +1,5 @@
 """The compiled buckets of large collections hold what a dict holds, in the order of the plain ones."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 from zlib import crc32

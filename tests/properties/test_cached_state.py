@@ -1,7 +1,5 @@
 """The fast path and the ungated path cache the node's state. Whatever changes it, they answer as the gates do."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 

@@ -1,7 +1,5 @@
 """A blocking request behaves as on a new connection, however the client's previous one has ended."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The differential machine with new sequences: minutes of random commands on both servers at once."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.compat.machine.play import contest, play

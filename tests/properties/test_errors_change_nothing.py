@@ -3,8 +3,6 @@
 Requests are generated for every command, and sent directly, in a transaction or from a script.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Final

@@ -1,7 +1,5 @@
 """A sound write that finds other data than its primary had is skipped, so every AOF that a node has written opens."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """The compiled fast path answers and changes what the Python commands do."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

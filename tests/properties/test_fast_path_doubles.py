@@ -1,7 +1,5 @@
 """The fast path writes doubles as the plain encoder does."""
 
-from __future__ import annotations
-
 from math import inf, nextafter
 from random import Random
 

@@ -1,7 +1,5 @@
 """The handlers of DUMP and RESTORE do what the Python commands do, also for other clients and for replicas."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Queues on streams: the fast path replies, blocks, changes and replicates as the Python commands do."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -1,8 +1,6 @@
 """The fast path and the state of sessions: commands that change how a client is served, and the time charged to
 each."""
 
-from __future__ import annotations
-
 from itertools import count, product
 
 import pytest

@@ -1,7 +1,5 @@
 """Compaction frees pages, and changes neither the data nor their count."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Inside scripts and transactions, the fast path's handlers behave like the Python commands."""
 
-from __future__ import annotations
-
 from hashlib import sha1
 from itertools import product
 

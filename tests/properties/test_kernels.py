@@ -1,7 +1,5 @@
 """The compiled kernels give exactly the same results as their Python versions."""
 
-from __future__ import annotations
-
 import sys
 from importlib.util import find_spec, module_from_spec
 from types import ModuleType

@@ -1,7 +1,5 @@
 """The compact key table behaves like the plain one, and embeds what it should."""
 
-from __future__ import annotations
-
 import gc
 import sys
 from collections import Counter

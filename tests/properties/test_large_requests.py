@@ -1,7 +1,5 @@
 """Large replies, bulk operations and long requests are the same in compiled code and in Python."""
 
-from __future__ import annotations
-
 import tracemalloc
 from itertools import count
 from random import Random

@@ -6,8 +6,6 @@ keys appear in unexpected positions. Every key access in the database is recorde
 In the tests of keywords, the keys, consumers and values of a request are spelled like its command's own options.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from random import Random
 from typing import Any, Final, cast

@@ -1,7 +1,5 @@
 """The count of memory is exact after any request, and nothing outlives its key."""
 
-from __future__ import annotations
-
 import re
 from random import Random
 

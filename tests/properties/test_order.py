@@ -1,7 +1,5 @@
 """The compiled order of large sorted sets and the plain one are the same sequence."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from hypothesis import given

@@ -1,8 +1,6 @@
 """The compiled compact encodings behave like the plain ones, have Redis's bytes, and take nothing invalid from
 outside."""
 
-from __future__ import annotations
-
 from random import Random
 from struct import pack as as_bytes
 from typing import Any

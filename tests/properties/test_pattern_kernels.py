@@ -1,7 +1,5 @@
 """Compiled patterns, filters, sorting, INFO text and the cutting of replies give what their Python versions give."""
 
-from __future__ import annotations
-
 import sys
 from array import array
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Applying an engine's replication stream to another engine reproduces its data."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

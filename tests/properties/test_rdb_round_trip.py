@@ -1,7 +1,5 @@
 """Values round-trip through RDB, and malformed input raises only RdbFault."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Replicas equal their primary, whatever is written, and wherever and however often the link breaks."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

@@ -1,7 +1,5 @@
 """For any chunking, the parser returns what the reference parser returns for the whole input."""
 
-from __future__ import annotations
-
 import tracemalloc
 from itertools import pairwise
 from random import Random

@@ -1,7 +1,5 @@
 """A node that restarts from any prefix of its AOF ends equal to its primary, by a partial sync where that is safe."""
 
-from __future__ import annotations
-
 import re
 from random import Random
 

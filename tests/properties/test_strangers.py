@@ -1,7 +1,5 @@
 """Before AUTH, all commands except a few connection commands get NOAUTH."""
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 from collections.abc import Callable

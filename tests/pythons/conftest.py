@@ -1,7 +1,5 @@
 """A clean copy of the checkout to build in."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -4,8 +4,6 @@ Fails if this version is worse by more than the noise. It also fails if this ver
 client, because the last release may have had the same fault.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -5,8 +5,6 @@ user and keys, and fails over once. The folder keeps a backup, and all files tha
 except for their logs and locks.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """What only the third release could store: JSON, indexes, time series, filters, vector sets and arrays."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from tests.released.content import LATE, Words

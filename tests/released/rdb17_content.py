@@ -1,7 +1,5 @@
 """What only the tenth release could store: members of sets that expire, blessed keys, bitmaps and narrow sketches."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from tests.released.content import LATE, Words

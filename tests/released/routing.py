@@ -1,7 +1,5 @@
 """Requests to whichever node of a cluster serves their keys."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Sequence
 from typing import Any

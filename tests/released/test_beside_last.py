@@ -1,7 +1,5 @@
 """How ``make beside-last`` tells a regression from noise."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

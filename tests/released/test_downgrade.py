@@ -1,7 +1,5 @@
 """An AOF that this version and 783d850f write in turns."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.released.released import V0_5_EARLY

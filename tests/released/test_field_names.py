@@ -1,7 +1,5 @@
 """The third release accepted names of search fields that FT.CREATE now refuses. Its files keep their indexes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

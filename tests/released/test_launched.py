@@ -1,7 +1,5 @@
 """The folders of a launched cluster and the backups of 0.5.0 and later releases are opened by today's programs."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A module written for version 1 of the interface runs unchanged, and its data load."""
 
-from __future__ import annotations
-
 from shardkv.testing import check_module
 from tests.released.module_1.frozen import module
 from tests.support.engine_client import EngineClient

@@ -1,7 +1,5 @@
 """What a release records in nodes.conf only during a handover of slots or an election is read without loss."""
 
-from __future__ import annotations
-
 import subprocess
 
 from shardkv.cluster.topology import nodesconf

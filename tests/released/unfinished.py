@@ -3,8 +3,6 @@
 ``python -m tests.released.unfinished`` has the fourth release write them to ``data/fourth/unfinished`` anew.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Sequence
 from contextlib import ExitStack

@@ -10,8 +10,6 @@ They are in ``data/first`` and so on, one for each kind of thing that a user kee
 =========== ===========================================================================
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

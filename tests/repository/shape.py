@@ -1,7 +1,5 @@
 """``python -m tests.repository.shape`` reports the lengths of modules and functions. It enforces nothing."""
 
-from __future__ import annotations
-
 import argparse
 import ast
 import statistics

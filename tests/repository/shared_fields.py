@@ -1,7 +1,5 @@
 """Finds the fields that compiled code accesses by offset, and their annotations in the Python classes."""
 
-from __future__ import annotations
-
 import ast
 import re
 import sys

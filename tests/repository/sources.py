@@ -1,7 +1,5 @@
 """The files of the project and their syntax trees."""
 
-from __future__ import annotations
-
 import ast
 import shutil
 import subprocess

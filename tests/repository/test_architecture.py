@@ -1,7 +1,5 @@
 """The files and functions that docs/architecture.md points to exist."""
 
-from __future__ import annotations
-
 import re
 
 from tests.repository.sources import ROOT

@@ -1,7 +1,5 @@
 """Each record of the cluster machine's state is written by one module only (``shardkv/cluster/core.py``)."""
 
-from __future__ import annotations
-
 import ast
 from collections import defaultdict
 

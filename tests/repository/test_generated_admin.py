@@ -1,7 +1,5 @@
 """The reference of shardkv-admin is that of its subcommands."""
 
-from __future__ import annotations
-
 from shardkv_cli.reference import text
 
 from tests.repository.sources import ROOT

@@ -1,7 +1,5 @@
 """The reference of commands is that of the table."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from hatchling.metadata.core import ProjectMetadata

@@ -1,7 +1,5 @@
 """The reference of the metrics is that of their names."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from shardkv_node.metrics.reference import text

@@ -1,7 +1,5 @@
 """The reference of options is that of the table."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The dashboard for Grafana: every metric that it names is one that nodes have."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

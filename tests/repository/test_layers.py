@@ -1,7 +1,5 @@
 """The layers and the imports allowed between them (contracts in pyproject.toml)."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

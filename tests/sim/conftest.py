@@ -1,8 +1,6 @@
 """Clusters for the simulation tests. ``SEED=n`` replays a run, ``NODES=n`` sizes the large cluster, and
 ``TIMING=NAME=value`` changes a constant of ``timing.py``."""
 
-from __future__ import annotations
-
 import os
 import sys
 from ast import literal_eval

@@ -1,7 +1,5 @@
 """Random faults for a simulated cluster with quorum durability."""
 
-from __future__ import annotations
-
 from random import Random
 
 from shardkv.cluster.orders import Failover

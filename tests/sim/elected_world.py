@@ -5,8 +5,6 @@ engine propagates in a round is one write of that world, which replicates it and
 engine from these writes when it starts or is promoted. A node's own ``Bridge`` connects each machine with its engine.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable
 from functools import partial

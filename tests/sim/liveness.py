@@ -1,8 +1,6 @@
 """Liveness after faults of several hosts: a majority that is left in peace serves, if it can know that it has every
 write. For the faults of one host there is no such condition, which ``tests/sim/outages`` checks."""
 
-from __future__ import annotations
-
 from itertools import count
 
 from shardkv.cluster.quorum.in_sync import Copy

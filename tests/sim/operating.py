@@ -4,8 +4,6 @@ do there, each with the checks that a node makes of it.
 Every step that changes something is one ``yield`` of a generator, so that a scenario can end anywhere in between.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from shardkv_testing.simulation.hosts import Host

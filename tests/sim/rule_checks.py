@@ -1,7 +1,5 @@
 """Turns a rule off, and shows that a simulation then fails."""
 
-from __future__ import annotations
-
 import os
 
 from tests.sim.voter_world import Violation

@@ -1,7 +1,5 @@
 """All nodes of a cluster get new addresses at once. ``SEED=n MOVES=1`` replays one random scenario."""
 
-from __future__ import annotations
-
 import os
 from random import Random
 

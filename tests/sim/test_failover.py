@@ -1,7 +1,5 @@
 """Failover when a primary dies, hangs, is partitioned, or restarts with less data."""
 
-from __future__ import annotations
-
 import pytest
 from shardkv_testing.simulation.network import Cluster
 

@@ -1,7 +1,5 @@
 """Nodes that die, hang, are cut off, move and come back."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 

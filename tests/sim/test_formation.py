@@ -1,7 +1,5 @@
 """How nodes form a cluster, and how one leaves it."""
 
-from __future__ import annotations
-
 from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster.orders import AddSlots, ForgetNode, Replicate, ResetNode

@@ -8,8 +8,6 @@ drift; the operator orders failovers. Whatever happens:
 ``SEED=n HISTORIES=1`` replays one; the seed appears in every message.
 """
 
-from __future__ import annotations
-
 import os
 from random import Random
 

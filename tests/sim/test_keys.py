@@ -5,8 +5,6 @@ each key exists on some node. After running ``--cluster fix`` until it has nothi
 ``SEED=n`` replays a run; failures print their scenario's seed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from itertools import islice
 from random import Random

@@ -1,7 +1,5 @@
 """What becomes of keys, and of a node, when others take its slots: by failover, by atomic migration, or by mistake."""
 
-from __future__ import annotations
-
 import pytest
 from shardkv_testing.simulation.network import BUS_PORT, PORT, Cluster
 

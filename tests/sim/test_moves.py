@@ -5,8 +5,6 @@ Each scenario is one move, killed once after one of its steps and resumed by the
 and ``shardkv-admin`` do it. ``SEED=n`` replays a run; failures print their scenario's seed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from random import Random
 

@@ -1,7 +1,5 @@
 """Whom a node waits for, for how long, and what ends each wait."""
 
-from __future__ import annotations
-
 from math import inf
 
 import pytest

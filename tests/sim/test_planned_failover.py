@@ -1,7 +1,5 @@
 """A manual failover answers the writes that have begun, unless that takes too long."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.cluster.bus.messages import AuthRequest

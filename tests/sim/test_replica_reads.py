@@ -1,7 +1,5 @@
 """Replica reads are never older than ``cluster-replica-max-lag``, whatever crashes, freezes or is cut off."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

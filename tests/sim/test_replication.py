@@ -1,7 +1,5 @@
 """Replication under simulation: the link breaks at every point of handshake, transfer and stream."""
 
-from __future__ import annotations
-
 from itertools import count, pairwise
 
 import pytest

@@ -1,7 +1,5 @@
 """A primary that is about to stop asks a replica to take over."""
 
-from __future__ import annotations
-
 from itertools import count
 
 import pytest

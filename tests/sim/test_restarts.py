@@ -1,7 +1,5 @@
 """After a power cut has shortened the AOFs of a shard, the copy with the most writes wins, whichever role it had."""
 
-from __future__ import annotations
-
 from itertools import count
 
 import pytest

@@ -4,8 +4,6 @@ The figures are printed. Simulated seconds say how long people would wait; proce
 simulation, the virtual network included.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import time

@@ -3,8 +3,6 @@
 Each rule has a history that it decides and a mutation that shows it. ``SEED=n HISTORIES=1`` replays a random history.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from random import Random
 

@@ -1,7 +1,5 @@
 """``shardkv.simulate``, the public simulator."""
 
-from __future__ import annotations
-
 import pytest
 
 import shardkv

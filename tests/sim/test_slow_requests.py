@@ -4,8 +4,6 @@ The time passes while the engine propagates the write, where no command notices 
 replies can keep that promise, and only if the engine has learned of the lease in time.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.extensions import PURE

@@ -3,8 +3,6 @@
 ``SEED=n HISTORIES=1`` replays one history; the seed appears in every message.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

@@ -1,7 +1,5 @@
 """What transactions send and store: earlier and later releases can read it, and a fault is blamed on its cause."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

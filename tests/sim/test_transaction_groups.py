@@ -1,7 +1,5 @@
 """Requests that arrive in one round share a transaction, and each still gets what it would have got alone."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import pytest

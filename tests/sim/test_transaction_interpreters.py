@@ -1,7 +1,5 @@
 """The scripts of a coordinator share a few interpreters, and none waits for one forever."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

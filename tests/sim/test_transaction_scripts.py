@@ -1,7 +1,5 @@
 """A script is atomic whatever it computes. Each rule has a scenario, which fails under the rule's mutation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any

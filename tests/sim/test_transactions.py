@@ -3,8 +3,6 @@
 ``SEED=n HISTORIES=1`` replays one; the seed appears in every message.
 """
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 from dataclasses import replace

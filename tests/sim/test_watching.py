@@ -1,7 +1,5 @@
 """With voters, a node pings only a few others, and still learns of all."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.cluster.orders import Failover, SendPublish

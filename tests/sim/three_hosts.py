@@ -1,7 +1,5 @@
 """A simulated shard on three hosts, and writes to it."""
 
-from __future__ import annotations
-
 from itertools import count
 
 from tests.sim.conftest import NODE_TIMEOUT

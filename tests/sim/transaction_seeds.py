@@ -1,7 +1,5 @@
 """The seeds for the simulations of transactions."""
 
-from __future__ import annotations
-
 import os
 
 

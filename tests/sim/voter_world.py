@@ -1,7 +1,5 @@
 """A simulated cluster with voters, which checks after every event that no two nodes accept writes for a slot."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from shardkv_testing.simulation.hosts import Host

@@ -1,7 +1,5 @@
 """Fixtures for the specifications: an in-process engine and its clients."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.extensions import PURE

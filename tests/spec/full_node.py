@@ -1,7 +1,5 @@
 """What a node that has reached its maxmemory says."""
 
-from __future__ import annotations
-
 import re
 
 from tests.support.engine_client import EngineClient

@@ -1,7 +1,5 @@
 """Users and their permissions, as clients and operators see them."""
 
-from __future__ import annotations
-
 import hashlib
 
 import pytest

@@ -1,7 +1,5 @@
 """The batch commands of Redis 8.10, as its documentation describes them: no server of that version can be asked."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.engine_client import EngineClient, refused

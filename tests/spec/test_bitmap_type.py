@@ -1,7 +1,5 @@
 """The bitmap type and BITRANGEINTARRAY, as the documentation of Redis 8.12 describes them."""
 
-from __future__ import annotations
-
 from random import Random
 from struct import pack
 

@@ -1,7 +1,5 @@
 """BLESS, as the documentation of Redis 8.12 describes it."""
 
-from __future__ import annotations
-
 from struct import pack
 
 import pytest

@@ -1,7 +1,5 @@
 """Small requests do a bounded amount of work before other clients are served."""
 
-from __future__ import annotations
-
 from collections import Counter
 from random import Random
 

@@ -1,7 +1,5 @@
 """CLIENT, as clients see it."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.state.client_pause import Reason

@@ -1,7 +1,5 @@
 """Conditional writes and deletes of strings."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.engine_client import BEGIN, EngineClient, refused

@@ -1,7 +1,5 @@
 """Connections, as a client sees them."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.config import Config

@@ -1,7 +1,5 @@
 """Requests leave no reference cycles for the garbage collector."""
 
-from __future__ import annotations
-
 import gc
 from types import FrameType
 

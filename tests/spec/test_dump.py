@@ -1,7 +1,5 @@
 """DUMP and RESTORE, as a client sees them."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.persist.rdb.faults import RdbFault

@@ -1,7 +1,5 @@
 """Expiry times, as a client sees them."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.engine_client import BEGIN, EngineClient, refused

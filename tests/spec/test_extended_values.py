@@ -1,7 +1,5 @@
 """Arrays, idempotent producers and released entries: what depends on time, and the RDB versions that hold them."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.config import Config

@@ -1,7 +1,5 @@
 """Libraries of functions: loading, calling, listing, dumping, and what is propagated."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.config import Config

@@ -1,7 +1,5 @@
 """Geospatial commands, as a client sees them."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.engine_client import EngineClient, refused

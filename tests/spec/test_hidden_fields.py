@@ -1,7 +1,5 @@
 """A replica hides the expired fields and members that its primary has not deleted yet, without copying the others."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.values.timed import TimedCollection

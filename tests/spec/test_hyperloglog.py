@@ -1,7 +1,5 @@
 """HyperLogLog, as a client sees it."""
 
-from __future__ import annotations
-
 from shardkv.commands import TABLE
 from tests.support.engine_client import EngineClient, refused
 

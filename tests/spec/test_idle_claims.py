@@ -1,7 +1,5 @@
 """XREADGROUP's CLAIM: idle pending entries come before new ones."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.errors import ReplyError

@@ -1,7 +1,5 @@
 """Internal commands are for nodes, and never allow what a user is denied under the public name."""
 
-from __future__ import annotations
-
 from shlex import split
 
 import pytest

@@ -1,7 +1,5 @@
 """COMMAND and the HELP of containers, as a client sees them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

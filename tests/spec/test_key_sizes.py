@@ -1,7 +1,5 @@
 """INFO keysizes."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.engine_client import EngineClient

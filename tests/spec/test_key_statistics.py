@@ -1,7 +1,5 @@
 """HOTKEYS, the LRM eviction policies, and the limits and counters of the slow log."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.observation.hot_keys import CAPACITY, Metric

@@ -1,7 +1,5 @@
 """Large values are freed incrementally, but their keys disappear at once."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """Small collections lie in their keys' entries, whichever code has used them."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.commands.server.digest import digest_all

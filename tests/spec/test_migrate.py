@@ -1,7 +1,5 @@
 """MIGRATE, as a client sees it; the test plays the target."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.commands.keys.migrate import MigrateBatch, Outcome

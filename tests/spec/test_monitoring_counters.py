@@ -1,7 +1,5 @@
 """Counters and logs that monitoring reads, as Redis has them."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.engine_client import EngineClient, Word

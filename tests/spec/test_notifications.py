@@ -1,7 +1,5 @@
 """Keyspace events, as a subscriber receives them."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.config import Config

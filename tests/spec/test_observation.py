@@ -1,7 +1,5 @@
 """Slow log, latency monitor, durations, memory and MONITOR, as a client sees them."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.engine_client import BEGIN, EngineClient, refused

@@ -1,7 +1,5 @@
 """SAVE, BGSAVE, LASTSAVE and DEBUG RELOAD as a client sees them, and writes that could not be persisted."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.config import Config

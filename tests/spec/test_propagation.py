@@ -1,7 +1,5 @@
 """A request with several effects is propagated completely, in order and atomically."""
 
-from __future__ import annotations
-
 from shardkv.keyspace.database import Database
 from tests.support.engine_client import EngineClient
 

@@ -1,7 +1,5 @@
 """Publishing and subscribing, as clients see it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

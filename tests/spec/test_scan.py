@@ -1,7 +1,5 @@
 """SCAN and KEYS."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.commands.keys.scan import pattern_slot

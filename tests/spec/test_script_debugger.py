@@ -1,7 +1,5 @@
 """The debugger of scripts with clients that are not redis-cli."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.resp.encoder import encode

@@ -1,7 +1,5 @@
 """Scripts: the EVAL family, SCRIPT, the ``redis`` table, what is propagated, and how long a script may run."""
 
-from __future__ import annotations
-
 from hashlib import sha1
 
 import pytest

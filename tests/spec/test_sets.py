@@ -1,7 +1,5 @@
 """Sets, as a client sees them."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

@@ -1,7 +1,5 @@
 """SORT, as a client sees it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from shardkv.commands.keys.sort import pattern_slot

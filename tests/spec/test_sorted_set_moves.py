@@ -1,7 +1,5 @@
 """ZMOVE, BZMOVE and ZMOVEMEMBER, as the documentation of Redis 8.12 describes them."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.errors import ReplyError

@@ -1,7 +1,5 @@
 """Sorted sets, as a client sees them."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.engine_client import EngineClient, decode, plain, refused

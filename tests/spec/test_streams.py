@@ -1,7 +1,5 @@
 """Streams and consumer groups, as a client sees them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

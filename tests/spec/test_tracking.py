@@ -1,7 +1,5 @@
 """Client-side caching, as a client that caches sees it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

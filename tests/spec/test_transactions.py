@@ -1,7 +1,5 @@
 """Transactions, as a client sees them."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.errors import ReplyError

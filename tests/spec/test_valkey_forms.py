@@ -1,7 +1,5 @@
 """The ACL files, options and writes of Valkey 9.2, as its documentation describes them."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.config import ConfigFault, conffile

@@ -1,7 +1,5 @@
 """Checks the count of an engine's memory against its keys."""
 
-from __future__ import annotations
-
 from shardkv.keyspace.size_estimate import weight
 from tests.support.engine_client import EngineClient
 

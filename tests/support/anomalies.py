@@ -5,8 +5,6 @@ The history is strictly serializable if these dependencies and real time togethe
 check of Jepsen's Elle.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """A cluster of shardkv, Redis or Valkey nodes that fails over and moves slots by that server's own commands."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager

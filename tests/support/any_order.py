@@ -1,7 +1,5 @@
 """Normalizes replies whose order is unspecified, so that two servers can be compared."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from .engine_client import decode

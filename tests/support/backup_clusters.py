@@ -1,7 +1,5 @@
 """Clusters with data of every kind, for the tests of backups and imports."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

@@ -4,8 +4,6 @@ If the system has no Chromium, Debian's package and its missing dependencies are
 If that fails, the tests that need a browser are skipped.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

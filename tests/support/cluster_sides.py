@@ -4,8 +4,6 @@ Both sides run the same scripts in RESP2 and RESP3. Node IDs, ports and times ar
 equal lengths on both sides, so length prefixes are compared too.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The commands that tests go through."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from shardkv.engine.modules.tables import tables_with

@@ -7,8 +7,6 @@ Outside of pytest, a difference makes the program exit with 1.
 A pair that cannot be compared, because a node is down, paused, or of an earlier release, is left out.
 """
 
-from __future__ import annotations
-
 import atexit
 import os
 import sys

@@ -1,7 +1,5 @@
 """Kills a node that has an AOF at a random moment, while writers record their acknowledged writes."""
 
-from __future__ import annotations
-
 import shutil
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Downloads Debian packages into a directory, without root and without changing the system."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

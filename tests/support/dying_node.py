@@ -5,8 +5,6 @@ rename. At the chosen step the node and its child get SIGKILL. The seed decides 
 a rename in an unsynced directory is undone.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import signal

@@ -1,7 +1,5 @@
 """One shard with two replicas, in place of a standalone node."""
 
-from __future__ import annotations
-
 import secrets
 from contextlib import suppress
 from itertools import cycle

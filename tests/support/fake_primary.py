@@ -1,7 +1,5 @@
 """A fake primary whose replies the test scripts."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """A disk with injectable faults: a crash at any step, loss of unsynced data, no space, or a failing fsync."""
 
-from __future__ import annotations
-
 import errno
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Starts shardkv's programs as forks of a process that has imported them: imports are nine tenths of a start."""
 
-from __future__ import annotations
-
 import atexit
 import json
 import os

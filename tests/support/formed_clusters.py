@@ -1,7 +1,5 @@
 """Forms a cluster of real nodes, and reads what they know of it."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """What clients record: transactions of steps on keys."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum
 from math import inf

@@ -1,7 +1,5 @@
 """The ways in which a key can change, for tests of ``durability quorum``. Requests are lines of words."""
 
-from __future__ import annotations
-
 import shlex
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """Requests written as lines, and the copies of an engine's data that its stream and its files give."""
 
-from __future__ import annotations
-
 from struct import pack
 
 from shardkv.engine.replication.aof_replay import Replay

@@ -1,7 +1,5 @@
 """Runs test scripts both in a local interpreter with our libraries and with redis-server's EVAL."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 

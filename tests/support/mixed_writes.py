@@ -1,7 +1,5 @@
 """Clients that continuously write all data types, as load for replication and import tests."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial

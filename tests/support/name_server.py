@@ -1,7 +1,5 @@
 """Nodes whose host names a test decides. Their ``getaddrinfo`` reads the names that end in ``.test`` from a file."""
 
-from __future__ import annotations
-
 import json
 import socket
 import sys

@@ -1,7 +1,5 @@
 """Builds legacy RDB encodings that current servers do not write: ziplists, zipmaps and old file versions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from struct import pack
 

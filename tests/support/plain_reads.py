@@ -1,7 +1,5 @@
 """Compares servers with the commands that applications use. It shares no code with ``shardkv-admin``."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Free ports for tests. They come from the same source as those of ``shardkv.Server``, so that none is given twice."""
 
-from __future__ import annotations
-
 from shardkv_testing.ports import free_port, free_run_of_ports
 
 __all__ = ["free_port", "free_ports", "free_run_of_ports"]

@@ -1,7 +1,5 @@
 """The program of the spawner in ``forks.py``, which alone imports this module."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

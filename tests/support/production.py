@@ -7,8 +7,6 @@ A host is a loopback address: 10.0.0.N of the manual is 127.0.0.N. Only addresse
 differ from the page.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil

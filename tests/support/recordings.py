@@ -10,8 +10,6 @@ compiled, through the fast path. Ignored: the order of maps and sets, memory siz
 ``python -m tests.support.recordings FILE [PATTERN]`` prints the mismatches of the scenarios whose names match.
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 import re

@@ -4,8 +4,6 @@
 into the virtual environment, without root, system changes or starting a server.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Helpers for replication tests: sample data, and queries of primaries and replicas."""
 
-from __future__ import annotations
-
 from .processes import Server, wait_for
 from .wire import Client
 from .wire_replies import Refusal

@@ -4,8 +4,6 @@
 runs all timers. Snapshots are created and loaded instantly.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Any
 

@@ -5,8 +5,6 @@ An escape that has succeeded returns ``"escaped"``. Bombs find a long list at ``
 ``attacks:string``; they change nothing, so that SCRIPT KILL may end them.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 ESCAPES: Final[dict[str, str]] = {

@@ -1,7 +1,5 @@
 """What a request does beside its reply and its data: how it marks keys as used, and what INFO counts for it."""
 
-from __future__ import annotations
-
 import re
 
 from tests.faults.boundaries.cases import KEYS, command_examples, requests_for, split

@@ -1,7 +1,5 @@
 """Begins and finishes a migration of slots step by step."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Injects a bug into each task of a node that is not vital. The node must call ``install`` before it starts."""
 
-from __future__ import annotations
-
 from collections import Counter
 from math import inf
 

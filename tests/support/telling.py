@@ -1,7 +1,5 @@
 """Generates requests whose arguments the grammar does not describe: scripts, payloads, options and ACL rules."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from random import Random
 from typing import Final

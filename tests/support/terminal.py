@@ -1,7 +1,5 @@
 """Runs a program on a pseudo-terminal, with access to its screen, keyboard and window size."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import pty

@@ -1,7 +1,5 @@
 """The plugin for failed tests, tried on small suites."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

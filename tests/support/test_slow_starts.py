@@ -1,7 +1,5 @@
 """A server that is slow to start can be told from one that fails."""
 
-from __future__ import annotations
-
 import pytest
 from shardkv_testing.process import ServerFault, SlowStart, wait_for
 

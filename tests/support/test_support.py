@@ -1,7 +1,5 @@
 """Tests of the test helpers, against a real redis-server."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """Runs shardkv-admin on nodes, and reads their voters."""
 
-from __future__ import annotations
-
 import json
 
 from tests.support.forks import run_admin

@@ -1,7 +1,5 @@
 """A peer that talks to a node's bus."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress

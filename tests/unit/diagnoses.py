@@ -1,7 +1,5 @@
 """What ``check`` says about a survey of one shard."""
 
-from __future__ import annotations
-
 from shardkv_cli.advice.diagnosis import diagnose
 from shardkv_cli.advice.examination import examine
 

@@ -1,7 +1,5 @@
 """Runs the writer of nodes.conf in a scenario."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Definitions of indexes and functions."""
 
-from __future__ import annotations
-
 from shlex import split
 
 

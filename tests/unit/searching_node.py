@@ -1,7 +1,5 @@
 """A node that searches for its peers, and their answers."""
 
-from __future__ import annotations
-
 from shardkv.cluster.bus.messages import Header, Pong
 from shardkv.cluster.topology.nodes import BITMAP_BYTES, MASTER
 

@@ -1,7 +1,5 @@
 """Surveys that are made up, for the tests of the advice."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from shardkv_cli.address import Address

@@ -1,7 +1,5 @@
 """Address parsing: accepted forms, and precise errors for the rest."""
 
-from __future__ import annotations
-
 import click
 import pytest
 from click.testing import CliRunner

@@ -1,7 +1,5 @@
 """What check says of a cluster, which copies the tools protect, and how they print commands. No sockets."""
 
-from __future__ import annotations
-
 import subprocess
 
 import click

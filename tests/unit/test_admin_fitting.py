@@ -1,7 +1,5 @@
 """Tables on terminals of all widths: what matters is there, and nothing is cut off."""
 
-from __future__ import annotations
-
 import io
 
 import pytest

@@ -1,7 +1,5 @@
 """The memory of the primaries after slots have moved."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """The plans that move slots: pure, so no sockets here."""
 
-from __future__ import annotations
-
 import itertools
 from collections import Counter
 from dataclasses import replace

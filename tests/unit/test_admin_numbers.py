@@ -1,7 +1,5 @@
 """Numeric options of shardkv-admin."""
 
-from __future__ import annotations
-
 import pytest
 from click.testing import CliRunner
 from shardkv_cli.admin import main

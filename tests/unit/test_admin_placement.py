@@ -1,7 +1,5 @@
 """Where the admin commands put copies, primaries and votes, and what they say about it. No sockets."""
 
-from __future__ import annotations
-
 import io
 from collections import Counter
 from dataclasses import replace

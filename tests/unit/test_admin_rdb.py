@@ -1,7 +1,5 @@
 """The RDB inspection tools, on valid and damaged files."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

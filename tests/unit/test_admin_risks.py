@@ -1,7 +1,5 @@
 """Which single failure check names, and which failovers are refused beforehand. No sockets."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

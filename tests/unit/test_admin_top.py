@@ -1,7 +1,5 @@
 """How ``top`` computes rates from two polls and fits them into any window size."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

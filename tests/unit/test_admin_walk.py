@@ -1,7 +1,5 @@
 """Key scans keep to the requested rate and find the top keys."""
 
-from __future__ import annotations
-
 from typing import Any, cast
 
 import trio

@@ -1,7 +1,5 @@
 """AOF latency events on a slow disk, under Redis's names."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

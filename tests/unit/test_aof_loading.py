@@ -1,7 +1,5 @@
 """Loading the AOF: what is executed, truncated or refused."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from random import Random
 

@@ -1,7 +1,5 @@
 """The AOF manifest."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.persist.aof.manifest import Manifest, ManifestFault, parse, read

@@ -1,7 +1,5 @@
 """Encoding and parsing AOF records."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 import pytest

@@ -1,7 +1,5 @@
 """Strings as arrays of bits, against a list of bits."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

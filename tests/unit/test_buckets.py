@@ -1,7 +1,5 @@
 """A large mapping that can be walked while it changes."""
 
-from __future__ import annotations
-
 from random import Random
 from zlib import crc32
 

@@ -1,7 +1,5 @@
 """A build fails if a module does not compile. Only a machine without a compiler falls back to pure Python."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """A message leaves out what the last header on its link has said."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import msgpack

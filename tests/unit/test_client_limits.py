@@ -1,7 +1,5 @@
 """Client limits, tested on sessions without sockets."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.state.clients.limits import ClientLimits

@@ -1,7 +1,5 @@
 """CLUSTER NODES, INFO, SLOTS, SHARDS, REPLICAS as redis-server 7.0 answers them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """nodes.conf: written, read back, read from others, and refused when it is truncated."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from random import Random
 

@@ -1,7 +1,5 @@
 """Slots of which a node finds keys on its disk."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from shardkv.cluster.migration.orphan_slots import claims_of, foreign_slots

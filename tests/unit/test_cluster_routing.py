@@ -1,7 +1,5 @@
 """Serve, MOVED, ASK, TRYAGAIN, CROSSSLOT or CLUSTERDOWN: every case of getNodeByQuery."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Which addresses a node probes for missing peers. Whole-cluster scenarios are in ``tests/sim``."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

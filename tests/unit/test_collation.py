@@ -1,7 +1,5 @@
 """Locales and how texts compare in them. The test machine may have no locale but C."""
 
-from __future__ import annotations
-
 import locale
 from collections.abc import Iterator
 

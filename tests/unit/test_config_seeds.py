@@ -1,7 +1,5 @@
 """``cluster-seeds``: accepted values and error messages."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.config import Config

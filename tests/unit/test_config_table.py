@@ -1,7 +1,5 @@
 """A table of options as a program and CONFIG see it."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.config import Config, ConfigFault, Line, fault_line

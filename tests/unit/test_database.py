@@ -1,7 +1,5 @@
 """A database against the plainest model of one: a dict of values and a dict of expiry times."""
 
-from __future__ import annotations
-
 from collections import Counter
 from random import Random
 

@@ -1,7 +1,5 @@
 """Databases take memory only while they have keys, and answer the same in either layout."""
 
-from __future__ import annotations
-
 import tracemalloc
 from random import Random
 

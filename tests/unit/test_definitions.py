@@ -1,7 +1,5 @@
 """Shards whose indexes, aliases, dictionaries, synonyms or functions differ are reconciled to the latest."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from shlex import split
 

@@ -1,7 +1,5 @@
 """Eviction candidates, access tracking, and its memory cost."""
 
-from __future__ import annotations
-
 from random import Random
 from runpy import run_path
 

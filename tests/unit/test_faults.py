@@ -1,7 +1,5 @@
 """A fault in a side task or in an HTTP request is logged, and the node serves on."""
 
-from __future__ import annotations
-
 import socket
 import sys
 

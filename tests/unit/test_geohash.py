@@ -1,7 +1,5 @@
 """Geohashes and shapes on the sphere."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Glob patterns. That they match what redis-server matches is in tests/compat."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The hash value against a plain dict, through all of its encodings."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from random import Random
 

@@ -1,7 +1,5 @@
 """Which peers the thread for busy hints is told about, and when."""
 
-from __future__ import annotations
-
 import sys
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """The check of strict serializability, on valid and invalid histories."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.anomalies import anomalies

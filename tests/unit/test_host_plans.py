@@ -1,7 +1,5 @@
 """What add-host and remove-host plan, for many shapes of clusters. No sockets."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 

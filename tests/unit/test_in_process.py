@@ -1,7 +1,5 @@
 """redis-py's clients on an engine in this process, sync and asyncio, and the clock that a test moves."""
 
-from __future__ import annotations
-
 import asyncio
 import select
 import threading

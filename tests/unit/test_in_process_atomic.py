@@ -1,7 +1,5 @@
 """Neither a finalizer nor a signal handler enters or interrupts a request to an engine in this process."""
 
-from __future__ import annotations
-
 import ctypes
 import faulthandler
 import gc

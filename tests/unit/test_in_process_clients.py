@@ -1,7 +1,5 @@
 """The ways in which suites written for fakeredis or for a server reach an engine in this process."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 import gc

@@ -1,7 +1,5 @@
 """The engines that tests get: cheap to make, and new after each reset."""
 
-from __future__ import annotations
-
 import gc
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """An engine in this process while freezegun, time-machine or a mock holds the time still."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterator
 from typing import Any

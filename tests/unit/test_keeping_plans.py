@@ -1,7 +1,5 @@
 """What a keeper plans, over many random clusters: it settles, harms nothing, and two keepers plan the same."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 from random import Random

@@ -1,7 +1,5 @@
 """Lists of processors, as the options have them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Batches of keys for atomic slot migration."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import pytest

@@ -1,7 +1,5 @@
 """launch.conf keeps its options however people save or edit it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

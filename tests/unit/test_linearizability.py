@@ -1,7 +1,5 @@
 """The check of registers, on valid and invalid histories."""
 
-from __future__ import annotations
-
 from itertools import permutations
 
 import pytest

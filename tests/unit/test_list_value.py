@@ -1,7 +1,5 @@
 """List values against a Python list."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

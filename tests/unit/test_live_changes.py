@@ -1,7 +1,5 @@
 """Splitting a replication stream into changes: their offsets, keys and handling."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

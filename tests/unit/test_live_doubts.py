@@ -1,7 +1,5 @@
 """Keys in doubt: their order and earliest position."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 from shardkv_cli.live.doubts import Doubts

@@ -1,7 +1,5 @@
 """A primary's snapshot and stream as a live import gets them, from a server of a few lines."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 import pytest

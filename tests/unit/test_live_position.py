@@ -1,7 +1,5 @@
 """A live import's position file: its location, and invalid contents."""
 
-from __future__ import annotations
-
 import pwd
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Listpacks from a file: those of collections are validated and kept, those of streams decoded at first access."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterable
 from unittest.mock import patch

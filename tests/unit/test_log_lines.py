@@ -1,7 +1,5 @@
 """Lines of the log in each of its forms, and that programs read them back."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,7 +1,5 @@
 """Python functions that look to Lua like C."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """cjson, cmsgpack, struct and bit on their own: what they let a script see, and what it cannot make them do."""
 
-from __future__ import annotations
-
 import pytest
 from lupa.lua51 import LuaMemoryError
 

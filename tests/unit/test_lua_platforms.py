@@ -1,7 +1,5 @@
 """The functions that replace Lua's own on other platforms agree with the native ones of Linux on x86-64."""
 
-from __future__ import annotations
-
 import platform
 from itertools import product
 from typing import Any

@@ -1,7 +1,5 @@
 """The compiled key tables know the peak of a collection that has grown and shrunk between two measurements."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.engine_client import EngineClient, FastPathClient

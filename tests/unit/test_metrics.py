@@ -1,7 +1,5 @@
 """An engine's metrics and their access control."""
 
-from __future__ import annotations
-
 import socket
 
 import trio

@@ -1,7 +1,5 @@
 """No field and no fault breaks a whole scrape."""
 
-from __future__ import annotations
-
 import pytest
 from shardkv_node.metrics.metrics import steps
 from shardkv_node.process.faults import Faults

@@ -1,7 +1,5 @@
 """What the dashboard knows of the last hour: rates and times between two samples, and nothing twice."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Writing nodes.conf: urgent views at once, others soon, and each atomically."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from threading import Event
 

@@ -1,7 +1,5 @@
 """The journal beside nodes.conf: whatever was acknowledged is found after a crash."""
 
-from __future__ import annotations
-
 import errno
 from functools import partial
 from pathlib import Path

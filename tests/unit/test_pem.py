@@ -1,7 +1,5 @@
 """Errors for unusable certificates and keys name the file and the cause."""
 
-from __future__ import annotations
-
 import ssl
 from pathlib import Path
 

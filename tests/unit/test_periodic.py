@@ -1,7 +1,5 @@
 """Periodic jobs in virtual time."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 from shardkv_node.process.periodic import (

@@ -1,7 +1,5 @@
 """Cutting AOFs back to a second."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

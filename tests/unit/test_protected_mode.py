@@ -1,7 +1,5 @@
 """Who may connect while no password is set: only this machine, unless protected mode is off."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Subscriptions: both sides agree, whatever happens."""
 
-from __future__ import annotations
-
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 

@@ -1,7 +1,5 @@
 """Every keyspace event in the source code has a class."""
 
-from __future__ import annotations
-
 import ast
 
 from shardkv.pubsub.notify import ALL, CLASS_OF, event_channel, key_channel, wanted

@@ -1,7 +1,5 @@
 """The invalidation table beside a model that remembers everything in plain sets."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule

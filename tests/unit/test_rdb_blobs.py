@@ -1,7 +1,5 @@
 """Listpacks, ziplists, intsets and zipmaps: one string each that holds many elements."""
 
-from __future__ import annotations
-
 from array import array
 from struct import pack
 

@@ -1,7 +1,5 @@
 """Lengths, strings, compression and the checksum of RDB."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Parsing RDB in chunks: events, legacy encodings and errors."""
 
-from __future__ import annotations
-
 from math import inf
 from struct import pack
 from typing import Any

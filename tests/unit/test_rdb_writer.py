@@ -1,7 +1,5 @@
 """Databases to RDB and back: what a file holds beside the values themselves."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.config import Config

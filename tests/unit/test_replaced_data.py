@@ -1,7 +1,5 @@
 """The files that a node keeps aside before a full sync."""
 
-from __future__ import annotations
-
 import shutil
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Reads of a replica are served by the fast path, and answer what the gates would have let through."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.engine_client import EngineClient, FastPathClient, decode_all

@@ -1,7 +1,5 @@
 """The backlog against a plain string of all bytes."""
 
-from __future__ import annotations
-
 from random import Random
 
 from hypothesis import given

@@ -1,7 +1,5 @@
 """When a partial resync is possible: ids, offsets and the backlog."""
 
-from __future__ import annotations
-
 from shardkv.keyspace.database import Database
 from shardkv.replication.history import NO_ID, History
 from shardkv.replication.stream import Stream

@@ -1,7 +1,5 @@
 """The replica's link state machine: what it sends, accepts and rejects."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

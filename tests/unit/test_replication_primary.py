@@ -1,7 +1,5 @@
 """A primary's view of its replicas: when keepalives are due."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from shardkv.replication.primary import Due, Ping, Primary, Replica, Rules

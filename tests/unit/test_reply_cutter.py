@@ -1,7 +1,5 @@
 """Where one reply ends and the next begins, however the bytes are cut."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

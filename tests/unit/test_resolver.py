@@ -1,7 +1,5 @@
 """Which answer each way of asking the resolver gets, and what a dial raises."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from queue import SimpleQueue

@@ -1,7 +1,5 @@
 """Each kind of reply in both protocols."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -3,8 +3,6 @@
 redis-server 7.0.15 gave what is read and the sums of INCRBYFLOAT, valkey-server 9.1 the text of doubles.
 """
 
-from __future__ import annotations
-
 import math
 
 import pytest

@@ -1,7 +1,5 @@
 """Requests out of bytes: the cases were measured on redis-server 7.0.15."""
 
-from __future__ import annotations
-
 import tracemalloc
 
 import pytest

@@ -1,7 +1,5 @@
 """How many bytes a request has on the wire."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.resp.sizes import request_size

@@ -1,7 +1,5 @@
 """The saving child: what it may do, what it reports, and how it ends."""
 
-from __future__ import annotations
-
 import errno
 import os
 import signal

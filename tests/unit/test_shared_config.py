@@ -1,7 +1,5 @@
 """The options and users that belong to a cluster: merging, their file, ``up``, and what ``check`` says of them."""
 
-from __future__ import annotations
-
 import json
 from itertools import permutations
 

@@ -1,7 +1,5 @@
 """A tag for every slot."""
 
-from __future__ import annotations
-
 from shardkv.keyspace.slot_tags import tag_of_slot
 from shardkv.keyspace.slots import SLOT_COUNT, key_slot
 

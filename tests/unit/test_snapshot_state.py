@@ -1,7 +1,5 @@
 """When a snapshot is due, and the state of earlier ones."""
 
-from __future__ import annotations
-
 from shardkv.config import Config
 from shardkv.persist.loading import LoadProgress
 from shardkv.persist.snapshots import MISCONF, RETRY_SECONDS, SnapshotState

@@ -1,7 +1,5 @@
 """The entries of streams lie in the pages, so compaction moves them."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.extensions import PURE

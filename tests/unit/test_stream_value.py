@@ -1,7 +1,5 @@
 """Stream values against a plain list, and what they have to know about Redis's own nodes."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule

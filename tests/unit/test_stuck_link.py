@@ -1,7 +1,5 @@
 """When a replica gives up a link that is stuck."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.replication.replica import ReplicaLink, Settings, State

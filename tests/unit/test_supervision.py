@@ -1,7 +1,5 @@
 """Notifications to supervisors, and syslog."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

@@ -1,7 +1,5 @@
 """Users' text stays text in INFO, in metrics and in the output of the tools."""
 
-from __future__ import annotations
-
 import pytest
 from prometheus_client.core import GaugeMetricFamily
 from shardkv_cli.fitting import Column, FittingTable

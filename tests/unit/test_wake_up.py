@@ -1,7 +1,5 @@
 """The event loop wakes up in time for each deadline. The tests look at the wait that it plans, and never wait."""
 
-from __future__ import annotations
-
 import select
 import socket
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Sorted set values against a Python dict."""
 
-from __future__ import annotations
-
 from math import inf
 
 from hypothesis import strategies as st

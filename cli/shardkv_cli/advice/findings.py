@@ -1,7 +1,5 @@
 """What ``shardkv-admin check`` reports."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Self

@@ -1,7 +1,5 @@
 """Decides whether a cluster may give up its lost hosts, and from which copy each shard continues. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 

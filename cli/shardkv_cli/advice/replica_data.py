@@ -1,7 +1,5 @@
 """The part of ``check`` that compares every replica with its primary, and puts the results into words."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import partial
 

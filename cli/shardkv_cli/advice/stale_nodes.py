@@ -3,8 +3,6 @@
 What such a node says about the cluster is out of date too. So ``check`` gives no other advice until it is dealt with.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final
 

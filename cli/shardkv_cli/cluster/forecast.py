@@ -3,8 +3,6 @@
 The estimate takes a node's keys to be of equal size. If that is far off, the target itself gives up the import.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Checks that a cluster has the keys that a command has written."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from typing import Final
 

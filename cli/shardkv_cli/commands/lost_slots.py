@@ -1,7 +1,5 @@
 """The part of ``fix`` that finds owners for slots: for unassigned ones, and for those of shards that are lost."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import chain, combinations
 

@@ -1,7 +1,5 @@
 """``shardkv-admin reshard`` and ``rebalance``: move slots between primaries while clients are served."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

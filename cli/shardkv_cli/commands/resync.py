@@ -1,7 +1,5 @@
 """``shardkv-admin resync``: replaces a replica's data with its primary's."""
 
-from __future__ import annotations
-
 import click
 
 from ..access import Access

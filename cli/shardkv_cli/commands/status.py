@@ -1,7 +1,5 @@
 """``shardkv-admin status``: the nodes of a cluster in one small table."""
 
-from __future__ import annotations
-
 import click
 
 from ..access import Access, access_options, json_option

@@ -1,7 +1,5 @@
 """``shardkv-admin check-rdb``: validates a snapshot and locates damage. Read-only."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """Reads a whole RDB file for the tools, decoding every value and keeping none."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What ``add-host`` and ``remove-host`` verify before they change anything. Each check raises Failure."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """``shardkv-admin add-host`` and ``remove-host``: their options, and what they print."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from itertools import chain

@@ -1,7 +1,5 @@
 """Builds the keeper's model of the cluster from a survey, including any reasons not to change it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ when they are equal. A slot moves only if that lowers the sum, so with constant 
 moves back, however the moves are batched.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """Collects per-slot statistics from the primaries and converts them to rates."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any, Final

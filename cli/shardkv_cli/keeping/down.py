@@ -1,7 +1,5 @@
 """``shardkv-admin down``: stops the nodes that ``up`` or ``shardkv-node launch`` runs in a folder."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What ``up --dry-run`` shows: the nodes that would be started, and the steps that would follow."""
 
-from __future__ import annotations
-
 import shlex
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Leader election among keepers: the oldest acts, and the others stand by to take over."""
 
-from __future__ import annotations
-
 from contextlib import AsyncExitStack
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Executes a keeper's steps, using the code of the ``shardkv-admin`` commands."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import trio

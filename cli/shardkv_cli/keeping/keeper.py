@@ -1,7 +1,5 @@
 """The keeper's loop: survey, plan, execute one step, pause."""
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace

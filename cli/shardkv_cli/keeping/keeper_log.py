@@ -1,7 +1,5 @@
 """The keeper's log: a line or a JSON object for each step, on stdout and in a file."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from datetime import UTC, datetime

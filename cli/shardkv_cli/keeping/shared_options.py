@@ -1,7 +1,5 @@
 """Makes the options of ``up`` that should be equal on all nodes the cluster's, so that other hosts take them over."""
 
-from __future__ import annotations
-
 import socket
 import time
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """``--detach``: the launcher goes to the background, and the command returns once its nodes are ready."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """How long to wait before a crashed process is started again. A small machine: the clock is an argument."""
 
-from __future__ import annotations
-
 SHORTEST = 1.0
 LONGEST = 30.0
 HEALTHY_AFTER = 60.0

@@ -6,8 +6,6 @@ counts as given, unless it stands among the lines for one launch and could be on
 that it drops that line.
 """
 
-from __future__ import annotations
-
 import glob
 import re
 from collections.abc import Sequence

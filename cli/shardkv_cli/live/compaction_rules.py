@@ -1,7 +1,5 @@
 """The compaction rules of time series, which a snapshot has and DUMP leaves out, and which change unnamed keys."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """The progress display of a live import: bars while it copies and compares, then a status line."""
 
-from __future__ import annotations
-
 import sys
 from types import TracebackType
 

@@ -1,7 +1,5 @@
 """Keys whose value on the target is uncertain."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from heapq import heappop, heappush
 from itertools import islice

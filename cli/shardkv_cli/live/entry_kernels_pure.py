@@ -1,7 +1,5 @@
 """What ``entry_table`` and ``imported_keys`` do for every key. ``entry_kernels`` is the compiled version."""
 
-from __future__ import annotations
-
 import os
 from array import array
 from collections.abc import Iterator, Sequence

@@ -7,8 +7,6 @@ A lookup reads one bucket of each run, the newest first. The runs are merged whe
 Entries are *framed* as MessagePack's short binary strings, so that any number of them can be joined and split again.
 """
 
-from __future__ import annotations
-
 import os
 from array import array
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Limits for how long a request that keeps failing is repeated."""
 
-from __future__ import annotations
-
 from math import inf
 
 import trio

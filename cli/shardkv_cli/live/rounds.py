@@ -4,8 +4,6 @@ Keys are compared in rounds. A round covers the keys that changed before it bega
 writing. The first round also covers all keys of both sides (``key_scan``).
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Container, Iterable
 from itertools import islice

@@ -1,7 +1,5 @@
 """A digest of a stream's entries for which only the nodes that have changed are decoded. No I/O."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from msgpack import Packer

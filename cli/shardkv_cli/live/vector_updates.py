@@ -4,8 +4,6 @@ Redis 8.8 does not replicate a VADD that changes an existing element. Such a cal
 which do not name its key, so all vector sets are then compared again.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Writes a plan as nodes.conf files, so that new nodes are a cluster as soon as they start."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

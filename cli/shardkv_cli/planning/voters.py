@@ -1,7 +1,5 @@
 """Chooses the voters of a running cluster. No I/O."""
 
-from __future__ import annotations
-
 from ..survey.reports import NodeReport, Survey
 from ..survey.verdicts import was_reset
 from .plan import choose_voters

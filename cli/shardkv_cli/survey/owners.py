@@ -1,7 +1,5 @@
 """Finds the primaries that own slots, for the commands that read or write keys and need no other node."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from ..access import Access

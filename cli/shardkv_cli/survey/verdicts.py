@@ -7,8 +7,6 @@ may be given up. A node that has merely failed can be replaced, because that tak
 A node that *was reset* answers under its ID, but has left. It counts as failed, and CLUSTER MEET brings it back.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from enum import Enum, auto
 from typing import Final

@@ -1,7 +1,5 @@
 """Computes rates, shards and the busiest commands from two polls. Pure."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Full-screen terminal mode with unbuffered keys. The terminal is always restored on exit."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

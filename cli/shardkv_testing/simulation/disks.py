@@ -1,7 +1,5 @@
 """A simulated host's nodes.conf, on a disk that may be slow or full."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 

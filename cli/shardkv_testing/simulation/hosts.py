@@ -1,7 +1,5 @@
 """A simulated host: its disk, its data and its connections."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What must hold in every simulated history. A violation raises AssertionError."""
 
-from __future__ import annotations
-
 from shardkv.cluster.topology import nodesconf
 from shardkv.cluster.topology.nodes import HANDSHAKE
 from shardkv.cluster.topology.view import ClusterView

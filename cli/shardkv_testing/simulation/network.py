@@ -9,8 +9,6 @@ noticed at the other end unless a partition hides it; and, harsher than TCP, sin
 host accepts a connection at once, but the handshake needs its node. The kernel ends a link that stays unanswered.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace

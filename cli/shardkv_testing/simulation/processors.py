@@ -1,7 +1,5 @@
 """A processor that several simulated nodes share."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 

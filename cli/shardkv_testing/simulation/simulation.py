@@ -1,7 +1,5 @@
 """A simulated cluster with the methods of a real one: ``shardkv.simulate(seed=7, nodes=100)``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final

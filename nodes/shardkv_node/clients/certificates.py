@@ -1,7 +1,5 @@
 """When certificates expire, and whether a node's peers would accept its own."""
 
-from __future__ import annotations
-
 import binascii
 import re
 import ssl

@@ -1,7 +1,5 @@
 """One client's socket, with its buffered input and output."""
 
-from __future__ import annotations
-
 import os
 import socket
 from collections import deque

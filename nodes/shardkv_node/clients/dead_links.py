@@ -4,8 +4,6 @@ A forwarded or relayed request may block for any time. So its connection is judg
 TCP, which come however busy the node there is. The bus also has probes of its own (``shardkv/cluster/bus/probes.py``).
 """
 
-from __future__ import annotations
-
 import socket
 from math import ceil
 from typing import TYPE_CHECKING, Final

@@ -6,8 +6,6 @@ by two steps a round. One queue is for the first step and one for the rest, or n
 begun.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, cast
 

@@ -5,8 +5,6 @@ closes first keeps its local port for a minute (TIME_WAIT), and that would be th
 together. After a reset it keeps nothing.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import struct

@@ -4,8 +4,6 @@ Waking up in trio's scheduler costs several times as much as a request, and a sh
 set-up. So while clients are active the rounds wait until another task is runnable, due, or has I/O.
 """
 
-from __future__ import annotations
-
 import select
 from collections.abc import Callable
 

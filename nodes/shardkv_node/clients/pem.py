@@ -1,7 +1,5 @@
 """Why a certificate and its key cannot be loaded: Python's ssl says little more than "PEM lib"."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Final

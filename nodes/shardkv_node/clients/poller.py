@@ -3,8 +3,6 @@
 Both kinds of kernel queue can be waited for themselves, which is what lets one trio task own all client sockets.
 """
 
-from __future__ import annotations
-
 import select
 from typing import Any, Final, Protocol
 

@@ -4,8 +4,6 @@ Waking a task for each message costs more than handling it. One task calls all r
 place between two rounds, so that a busy node need not enter trio's scheduler for them at all.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing
 from math import inf

@@ -1,7 +1,5 @@
 """Keeps the reserve beyond ``maxclients`` free for those who need it (``shardkv/state/clients/reserve.py``)."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 

@@ -4,8 +4,6 @@ As in Redis, the child has a copy of all data. It keeps only that client's descr
 never touches trio, and exits with ``os._exit``.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import select

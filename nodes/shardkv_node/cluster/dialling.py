@@ -8,8 +8,6 @@
 | MIGRATE | what its client names | ``tls-cluster``, as in Redis |
 """
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Awaitable, Callable, Sequence

@@ -7,8 +7,6 @@ Disk writes do not block: ``shardkv.cluster.effect_order`` holds the effects tha
 records are not caught here, because a node that cannot persist a vote or an epoch must not continue.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from operator import call

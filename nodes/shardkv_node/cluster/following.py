@@ -1,7 +1,5 @@
 """Points a replica's link at the node that the cluster machine names, and replaces the link when it is stuck."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Looks up the seeds and the host names of missing nodes, for the cluster machine's search."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

@@ -5,8 +5,6 @@ So during a burst each version goes to ``nodes.conf.journal``, into its two halv
 other half intact. A record names the nodes.conf that it supersedes, and is ignored beside any other.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from struct import Struct

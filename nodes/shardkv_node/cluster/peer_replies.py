@@ -1,7 +1,5 @@
 """Reads the replies of another node, on a connection to its client port."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:

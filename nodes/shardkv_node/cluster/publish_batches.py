@@ -1,7 +1,5 @@
 """Gathers the messages of a burst of PUBLISH or SPUBLISH, because waking a peer costs it far more than a message."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

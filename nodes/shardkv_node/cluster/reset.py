@@ -8,8 +8,6 @@ The new nodes.conf decides whether the reset has happened, so the steps have thi
 4. The node drops its keys, writes new files, and deletes the file of step 2.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

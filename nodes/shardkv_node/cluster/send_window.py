@@ -5,8 +5,6 @@ a connection may have only as many bytes unacknowledged as the peer's host has a
 That amount grows until the path is full, and from then on no byte waits for longer than that delay.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Final
 

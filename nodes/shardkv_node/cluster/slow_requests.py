@@ -4,8 +4,6 @@ During the request, a second thread sends busy hints (``shardkv/cluster/busy.py`
 command, and sends its reply even if the lease has ended meanwhile. Without the compiled build there are no hints.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final

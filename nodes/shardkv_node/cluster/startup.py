@@ -1,7 +1,5 @@
 """The start of a cluster node: its lock on nodes.conf, its bus port and its first view."""
 
-from __future__ import annotations
-
 import secrets
 from pathlib import Path
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Holds back the replies to PUBLISH and SPUBLISH while the bus cannot keep up with them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from shardkv.cluster.timing import SHORTEST_PAUSE

@@ -5,8 +5,6 @@ descriptors that it does not need (otherwise disconnected clients would not see 
 copy the heap), and exits with ``os._exit``. It reports line by line through a pipe, whose EOF signals its exit.
 """
 
-from __future__ import annotations
-
 import errno
 import gc
 import os

@@ -4,8 +4,6 @@ Both take the chunks of a ``shardkv.persist.rdb.writer.Snapshot`` and are indepe
 SAVE in the node itself and BGSAVE in its child.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable
 from pathlib import Path

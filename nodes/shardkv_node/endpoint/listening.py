@@ -5,8 +5,6 @@ addresses tries the next. The replica port is the endpoint port plus a fixed off
 runs without a replica port.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 

@@ -6,8 +6,6 @@ connections, so that an application is never split between two fronts. As long a
 replies to the requests that it has begun. A new connection waits until there is a front.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Sequence
 from functools import partial

@@ -5,8 +5,6 @@ client that gives up meanwhile has often sent a request already. That request mu
 considers it failed.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

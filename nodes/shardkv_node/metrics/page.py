@@ -4,8 +4,6 @@
 contains.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from base64 import b64encode

@@ -1,7 +1,5 @@
 """The metrics ports of all nodes, in the format of Prometheus's HTTP service discovery."""
 
-from __future__ import annotations
-
 import json
 
 from shardkv.engine.engine import Engine

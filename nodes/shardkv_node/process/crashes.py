@@ -1,8 +1,6 @@
 """Crash reports (``crash-log-enabled``): if native code crashes the process, the Python stacks are written to the
 log."""
 
-from __future__ import annotations
-
 import faulthandler
 import os
 import sys

@@ -8,8 +8,6 @@
 MemoryError always stops the node (``out_of_memory.py``).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Final

@@ -3,8 +3,6 @@
 The last two are machine-readable: always one line per event, with the field names of Valkey's logfmt.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from dataclasses import dataclass

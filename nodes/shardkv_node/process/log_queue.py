@@ -5,8 +5,6 @@ That waiting is limited to a small part of each second. Beyond it, lines are que
 lines, and the log later says how many. A node that exits waits a second for its queued lines.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 from collections import deque

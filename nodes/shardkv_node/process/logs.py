@@ -4,8 +4,6 @@ The file is opened for each line, as Redis does, so that it can be rotated under
 to standard output.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import syslog

@@ -5,8 +5,6 @@ exception, and may loop for ever. So the line for the log is prepared in advance
 writes it and exits. Other refusals, and all of them without the compiled hook, arrive as ``MemoryError``.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 from typing import Final, NoReturn

@@ -13,8 +13,6 @@ After each call a job says how long it may ``Rest``. Two kinds of event end that
 A slow pass wakes all jobs, in case an event was missed.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from dataclasses import dataclass

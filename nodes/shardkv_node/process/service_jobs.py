@@ -5,8 +5,6 @@ number of keys may wait. Near the bound the node reads from its clients only onc
 beyond it a slice goes on until the bound holds again. That slows writers to the pace of indexing, as in Redis.
 """
 
-from __future__ import annotations
-
 from math import inf
 from typing import Final
 

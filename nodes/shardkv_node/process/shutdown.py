@@ -1,7 +1,5 @@
 """The request to stop the node."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -6,8 +6,6 @@ lost. And a second signal would kill a node that is just closing its files.
 The program imports this module first, so it must stay quick to import.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 

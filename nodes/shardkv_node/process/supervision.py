@@ -1,7 +1,5 @@
 """Notifies a supervisor: systemd through its socket, upstart by SIGSTOP, the launcher by a file."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

@@ -1,8 +1,6 @@
 """The watchdog (``watchdog-period``): logs a stack trace when the node is blocked for longer than the period. A C
 thread captures it, so code that holds the GIL is caught too. It is logged when the node resumes."""
 
-from __future__ import annotations
-
 import faulthandler
 import os
 import tempfile

@@ -3,8 +3,6 @@
 A refusal is a ``ReplyError`` raised before anything has changed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from ipaddress import ip_address
 from typing import TYPE_CHECKING, Any, Final

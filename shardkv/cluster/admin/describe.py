@@ -7,8 +7,6 @@ A node without slots that is about to stop is shown as failed. Redis has no flag
 client libraries leave the node while it still answers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import lru_cache

@@ -8,8 +8,6 @@ The greeting is signed with a key that the front creates at its start and sends 
 the cluster can tell the front from which address a client comes.
 """
 
-from __future__ import annotations
-
 import hmac
 from typing import Final, NamedTuple
 

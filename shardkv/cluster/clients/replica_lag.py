@@ -1,7 +1,5 @@
 """Tracks the age of a replica's data, for bounded-staleness reads (``replica_reads.py``)."""
 
-from __future__ import annotations
-
 from collections import deque
 
 _MARKS = 64

@@ -5,8 +5,6 @@ every write made before the request. A primary that may not serve does not reply
 bound therefore holds through stalls and partitions.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..bus.messages import OffsetReply, OffsetRequest

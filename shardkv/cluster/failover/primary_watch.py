@@ -8,8 +8,6 @@ Listed voters notice by themselves when a primary stops renewing its lease (``li
 has all of its primary's stream only looks whether its regular pings are answered.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Alert, Pong

@@ -13,8 +13,6 @@ After a failover, a node that has exactly the new primary's offset is current ev
 can take over if the new primary fails at once.
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 from ..events import Progress

@@ -7,8 +7,6 @@ for as long. So the candidate first replicates from the standby for a moment, by
 No guarantee depends on this. The fetched writes were never acknowledged, so they may take effect or not.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..effects import Fetch, Follow

@@ -9,8 +9,6 @@ Serving clients needs the same conditions (``serving.py``). Only the last two st
 A primary keeps its clients waiting while it renews its lease, and it serves only once it has an in-sync set.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..phases import IS_LOADING, JUST_STARTED, NO_REASON, Phase, Reason, ReasonCode, Standing

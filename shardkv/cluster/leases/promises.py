@@ -6,8 +6,6 @@ leader (``quorum/durability.py``). While a promise runs, this node gives no othe
 leadership, or a vote in an automatic failover.
 """
 
-from __future__ import annotations
-
 from math import ceil
 from typing import NamedTuple
 

@@ -12,8 +12,6 @@ every quarter of a node timeout regardless of gossip, so the lease survives a st
 With a voter list, the voters grant leases explicitly instead (``voters/leases.py``).
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Header

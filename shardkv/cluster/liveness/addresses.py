@@ -5,8 +5,6 @@ Redis. But that may be due to an outdated host name, so the address is kept. Thi
 nothing there but one ping, until the peer answers there again or is heard of elsewhere.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Header

@@ -8,8 +8,6 @@ A node that cannot reach most listed voters may be the one that is cut off. Its 
 had the time to reconnect. Otherwise the end of a partition would replace healthy primaries.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Fail

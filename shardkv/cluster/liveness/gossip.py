@@ -5,8 +5,6 @@ majority within a node timeout at any cluster size. Its times are converted to t
 pong of the sender renews.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 

@@ -24,8 +24,6 @@ Silence counts only from a peer's last busy hint (``busy.py``). The time for whi
 count, and its lateness is added (``stalls.py``).
 """
 
-from __future__ import annotations
-
 from heapq import heappop
 from typing import TYPE_CHECKING
 

@@ -5,8 +5,6 @@ on which the leases depend. So a node dials at once only the nodes that it needs
 probably not answer anyway. The others wait for their turn.
 """
 
-from __future__ import annotations
-
 from heapq import nsmallest
 from math import inf
 from typing import TYPE_CHECKING

@@ -9,8 +9,6 @@ much. The node waits that much longer before it suspects a peer, replaces a link
 those adds to the load. Lateness never extends a lease.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..timing import LATE, RENEWAL, STALL_SECONDS

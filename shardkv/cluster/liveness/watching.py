@@ -8,8 +8,6 @@ A broadcast can be lost. So every header has a summary of its sender's view (``s
 disagreeing with a voter watches the nodes in question until they agree, and gossip then tells of those nodes.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..clients.front import front_of

@@ -6,8 +6,6 @@ or may yet do so. Until that is decided, this node closes each link on which it 
 connects again and repeats its requests, instead of waiting for answers that will never come.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Duplicate

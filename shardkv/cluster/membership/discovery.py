@@ -10,8 +10,6 @@ PING nor its reply changes anything then. Only CLUSTER MEET joins two clusters. 
 server that now has its primary's address: it waits until the primary has replied on the bus.
 """
 
-from __future__ import annotations
-
 from ipaddress import ip_address
 from typing import TYPE_CHECKING
 

@@ -11,8 +11,6 @@ A leader that loses its shard's last slot becomes a replica of the new owner whe
 the shard then follow it (``leaders.py``).
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..effects import CountKeys, DropSlots

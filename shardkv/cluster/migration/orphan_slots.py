@@ -2,8 +2,6 @@
 other shards' slots are set to importing. Stray slots are skipped, and so are those of a node that has taken over this
 shard: this one will become its replica."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ..orders import AddSlots, AdminCommand

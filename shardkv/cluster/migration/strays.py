@@ -12,8 +12,6 @@ An older snapshot can bring deleted keys back. So nodes.conf lists a slot as str
 imports it again, even when the slot is empty (``ClusterView.disowned``).
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..bus.messages import UNCONFIRMED, Header, Pong

@@ -1,7 +1,5 @@
 """Slot migrations as CLUSTER MIGRATION shows them, and which imports may start."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final

@@ -4,8 +4,6 @@ Requests for the same slot are sent in order, as a transaction. If the slot is m
 together, so they cannot be reordered.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 

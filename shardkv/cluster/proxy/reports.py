@@ -1,8 +1,6 @@
 """Runs commands that report on one node, such as INFO, on every primary and merges the replies. That is how the
 endpoint port of several shards answers them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from typing import Final

@@ -5,8 +5,6 @@ continues the scan, so keys that exist throughout are returned even if slots mov
 the source is scanned before the target, so a moving key is seen on one of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Sequence
 from typing import Final
 

@@ -4,8 +4,6 @@ The key's owner keeps the watch, on a connection dedicated to the client. If tha
 transaction is aborted as if a watched key had changed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Final
 

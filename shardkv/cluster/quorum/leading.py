@@ -9,8 +9,6 @@ tell whether its replicas have failed or it has, and it could not acknowledge a 
 reason, a new leader records its first set only when that many replicas have joined it.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..bus.messages import SyncAck, SyncRequest

@@ -1,7 +1,5 @@
 """The records in which the cluster machine keeps its state about quorum durability."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

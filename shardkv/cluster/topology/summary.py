@@ -3,8 +3,6 @@
 The nodes are spread over groups by their IDs. The summary has a checksum of each group's roles, slots and addresses.
 """
 
-from __future__ import annotations
-
 from zlib import crc32
 
 from .nodes import FAIL, HANDSHAKE, MASTER, NOFAILOVER, Node, NodeId, pack_bitmap

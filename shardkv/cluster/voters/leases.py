@@ -19,8 +19,6 @@ votes again (``election.py``). With more than three voters, one that misses the 
 CLUSTER FAILOVER FORCE during that time. This is the one exception to the first rule.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..bus.messages import LeaseGrant, LeaseRequest, Pong

@@ -1,7 +1,5 @@
 """Chooses the node that gets the vote of one that is forgotten."""
 
-from __future__ import annotations
-
 from ..topology.nodes import FAILING, HANDSHAKE, Node, NodeId
 from ..topology.view import ClusterView
 

@@ -1,7 +1,5 @@
 """The records in which the cluster machine keeps its state about voters."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from ..quorum.in_sync import InSync

@@ -1,7 +1,5 @@
 """AROP: one result from a range of an array."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import reduce

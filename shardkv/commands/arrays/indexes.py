@@ -1,7 +1,5 @@
 """Array indexes in requests and replies, and what the declarations of array commands share."""
 
-from __future__ import annotations
-
 import re
 from functools import partial
 from typing import Final

@@ -1,7 +1,5 @@
 """Array commands that return elements, sizes and the cursor."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import Counter
 from functools import reduce

@@ -1,7 +1,5 @@
 """CLIENT LIST, CLIENT INFO and CLIENT KILL."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

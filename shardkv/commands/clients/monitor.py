@@ -1,7 +1,5 @@
 """MONITOR: streams requests as they are executed."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...declaration.flags import Flags

@@ -1,7 +1,5 @@
 """Pub/Sub commands for channels, patterns and shard channels (which belong to a hash slot)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

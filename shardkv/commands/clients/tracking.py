@@ -1,7 +1,5 @@
 """CLIENT TRACKING and related commands, for client-side caching."""
 
-from __future__ import annotations
-
 from ...declaration.flags import Flags
 from ...declaration.grammar import flag, integer, maybe, one_of, value
 from ...declaration.reach import Reach

@@ -1,7 +1,5 @@
 """Transactions: commands that are queued and then run atomically, unless a watched key has changed."""
 
-from __future__ import annotations
-
 from ...declaration.flags import Flags, KeyUse
 from ...declaration.grammar import key
 from ...declaration.reach import Reach

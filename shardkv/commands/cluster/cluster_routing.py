@@ -1,7 +1,5 @@
 """ASKING, READONLY and READWRITE: how the requests of one connection are routed."""
 
-from __future__ import annotations
-
 from ...declaration.flags import Flags
 from ...declaration.reach import Reach
 from ...declaration.spec import command

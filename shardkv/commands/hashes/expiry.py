@@ -4,8 +4,6 @@ They are replicated with absolute times: HPEXPIREAT, or HDEL if the time is alre
 members share the functions that take a ``Wording`` or a ``TimedCollection``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """HGETEX, HSETEX and HGETDEL: fields of a hash read or set together with their expiry times, or read and deleted."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

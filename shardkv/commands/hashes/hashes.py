@@ -1,7 +1,5 @@
 """Hash commands. Field expiration is in ``expiry`` and ``extended``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, Final
 

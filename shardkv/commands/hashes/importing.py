@@ -1,7 +1,5 @@
 """HIMPORT: bulk loaders name the fields once for a connection, and then send only values."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import Final

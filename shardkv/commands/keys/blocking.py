@@ -1,7 +1,5 @@
 """Shared by blocking commands: timeout parsing, and retrying when a key changes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from math import ceil
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Index ranges, as the commands of lists and sorted sets take them."""
 
-from __future__ import annotations
-
 
 def span(start: int, stop: int, size: int) -> tuple[int, int]:
     """Convert an inclusive index range (negative: from the end) to a half-open range within ``size``."""

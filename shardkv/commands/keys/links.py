@@ -1,7 +1,5 @@
 """Values of modules that refer to other keys, as the two ends of a compaction rule do."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Any
 

@@ -5,8 +5,6 @@ script the whole node does. Writes to these keys also wait until the target repl
 result is an ``Outcome`` with one reply per key.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import Any, Final
 

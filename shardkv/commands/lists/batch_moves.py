@@ -1,7 +1,5 @@
 """LMOVEM and BLMOVEM: move several elements between lists at once."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from ...declaration.flags import Flags

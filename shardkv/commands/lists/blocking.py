@@ -1,7 +1,5 @@
 """Blocking list commands."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...declaration.flags import Doc, Flags

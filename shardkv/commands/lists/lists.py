@@ -1,7 +1,5 @@
 """Single-key list commands. Multi-key commands are in ``moves``, blocking ones in ``blocking``."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from ...declaration.flags import READ, Flags, KeyUse

@@ -1,7 +1,5 @@
 """Multi-key list commands: LMOVE, RPOPLPUSH and LMPOP."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from ...declaration.flags import Doc, Flags, KeyUse

@@ -1,7 +1,5 @@
 """The EVAL family and SCRIPT. Script execution is described in ``state/scripting/scripts.py``."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from ...declaration.flags import AtIndex, Flags, KeyNum, KeySpec, KeyUse

@@ -1,7 +1,5 @@
 """BGREWRITEAOF and DEBUG LOADAOF."""
 
-from __future__ import annotations
-
 from ...declaration.flags import Flags
 from ...declaration.reach import Reach
 from ...declaration.spec import command

@@ -1,7 +1,5 @@
 """COMMAND: introspection, generated from the command declarations."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 from typing import Any, Final

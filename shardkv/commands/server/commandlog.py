@@ -1,7 +1,5 @@
 """COMMANDLOG: the last commands that were slow, or had a large request or reply. SLOWLOG is the first of these logs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...declaration.flags import Flags

@@ -6,8 +6,6 @@
 only the questions of a comparison that a connected client has named in this way.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 from zlib import crc32

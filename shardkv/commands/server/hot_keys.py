@@ -1,7 +1,5 @@
 """HOTKEYS: which keys take the most CPU time and network traffic."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 from itertools import chain, islice

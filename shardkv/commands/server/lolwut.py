@@ -3,8 +3,6 @@
 The picture is a Voronoi diagram that represents a keyspace divided among shards.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from ...declaration.flags import Flags

@@ -1,7 +1,5 @@
 """MEMORY: memory usage reports."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from ...declaration.flags import Flags, KeyUse

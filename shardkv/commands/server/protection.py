@@ -1,7 +1,5 @@
 """Restricts DEBUG and MODULE according to ``enable-debug-command`` and ``enable-module-command``."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from ...errors import ReplyError

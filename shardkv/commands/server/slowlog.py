@@ -1,7 +1,5 @@
 """SLOWLOG: recent slow commands."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...declaration.flags import Flags

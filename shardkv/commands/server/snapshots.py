@@ -1,7 +1,5 @@
 """Snapshot commands: SAVE, BGSAVE, LASTSAVE, and DEBUG RELOAD."""
 
-from __future__ import annotations
-
 from ...declaration.flags import Flags
 from ...declaration.grammar import flag, maybe, one_of
 from ...declaration.reach import Reach

@@ -1,7 +1,5 @@
 """Set intersection, union and difference, returned or stored."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from itertools import chain, filterfalse
 from typing import Final

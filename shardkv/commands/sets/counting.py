@@ -1,7 +1,5 @@
 """The size of an intersection, union or difference of sets, without its members."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import chain, islice
 from typing import Final

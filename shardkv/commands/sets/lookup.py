@@ -1,7 +1,5 @@
 """Finds a set without its expired members. These are deleted in the same way as the expired fields of a hash."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...keyspace.slots import key_slot

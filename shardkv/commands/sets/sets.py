@@ -1,7 +1,5 @@
 """Set commands on one set, and SMOVE. Those that combine sets are in ``algebra``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, Final
 

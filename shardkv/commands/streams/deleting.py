@@ -1,7 +1,5 @@
 """XDELEX and XACKDEL: deleting entries with regard to the groups that refer to them."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...declaration.flags import Flags, KeyUse

@@ -3,8 +3,6 @@
 XREADGROUP is in ``reading``; XCLAIM is in ``claims``.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...declaration.flags import Flags, KeyUse

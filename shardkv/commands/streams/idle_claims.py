@@ -1,7 +1,5 @@
 """XREADGROUP's CLAIM: entries that were delivered long ago and never acknowledged come before new ones."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import Any, Final

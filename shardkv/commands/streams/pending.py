@@ -1,7 +1,5 @@
 """XACK and XPENDING."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from ...declaration.flags import READ, Flags, KeyUse

@@ -1,7 +1,5 @@
 """XREAD and XREADGROUP: read entries after an ID from several streams, optionally blocking."""
 
-from __future__ import annotations
-
 from functools import partial
 from itertools import islice
 from typing import Any, Final

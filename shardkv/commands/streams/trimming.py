@@ -1,7 +1,5 @@
 """The trimming options shared by XADD and XTRIM."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from ...declaration.grammar import Arg, block, flag, integer, maybe, one_of, value

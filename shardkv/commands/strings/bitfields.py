@@ -1,7 +1,5 @@
 """BITFIELD: numbers of any width up to 64 bits at any bit of a string."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

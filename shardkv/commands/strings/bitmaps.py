@@ -1,7 +1,5 @@
 """Bitmap commands: single bits, counts, searches and bitwise operations. Fields of bits are in ``bitfields``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import islice, takewhile
 from typing import Any, Final

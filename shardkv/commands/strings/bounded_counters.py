@@ -1,7 +1,5 @@
 """INCREX: an increment with bounds and an expiry, for rate limits and quotas."""
 
-from __future__ import annotations
-
 from typing import Any, Final, NamedTuple
 
 from ...declaration.flags import CHANGE, Flags

@@ -1,7 +1,5 @@
 """The conditions of SET and DELEX that compare a string with a value or a digest."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from xxhash import xxh3_64_hexdigest

@@ -1,7 +1,5 @@
 """Counters: INCR, DECR and their variants."""
 
-from __future__ import annotations
-
 from ...declaration.flags import CHANGE, Flags
 from ...declaration.grammar import double, integer, key
 from ...declaration.spec import command

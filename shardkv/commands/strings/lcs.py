@@ -1,7 +1,5 @@
 """LCS: the longest common subsequence of two strings."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...declaration.flags import READ, Flags, KeySpec, Range

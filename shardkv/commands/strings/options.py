@@ -4,8 +4,6 @@ They have their own parser because Redis validates the expiry only after the key
 null, not an error), and uses the last of a repeated option.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...declaration.grammar import Arg, flag, integer, one_of, unix_time

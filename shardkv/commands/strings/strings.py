@@ -1,7 +1,5 @@
 """String commands. Counters are in ``counters``."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...declaration.flags import CHANGE, READ, Doc, Flags, KeyUse

@@ -1,7 +1,5 @@
 """Blocking sorted set commands."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...declaration.flags import Flags

@@ -1,7 +1,5 @@
 """Numbers and bounds as the sorted set commands read them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ...errors import NotAFloat, ReplyError

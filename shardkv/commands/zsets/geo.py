@@ -1,7 +1,5 @@
 """Geographic commands: points as members of a sorted set whose scores are geohashes, and searches among them."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from ...declaration.flags import READ, AtIndex, AtKeyword, Doc, Flags, KeySpec, KeyUse, Range

@@ -1,7 +1,5 @@
 """ZPOPMIN, ZPOPMAX and ZMPOP."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...declaration.flags import Flags

@@ -1,7 +1,5 @@
 """Sorted set commands on single members. Ranges, pops and unions have files of their own."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """All options of a node, grouped in the order of the reference."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, ClassVar
 

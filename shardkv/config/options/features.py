@@ -1,7 +1,5 @@
 """Options for scripts, notifications, the slow log, ACLs, TLS and metrics, and file-only directives."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ..kinds import LONG_MAX, Choice, Flag, Integer, Memory, Text

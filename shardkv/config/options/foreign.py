@@ -1,7 +1,5 @@
 """Options for parts of Redis and Valkey that shardkv does not have. They are accepted so that config files load."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ..kinds import LONG_MAX, Choice, ChoiceOrLevel, Flag, Integer, MemoryOrPercent, Text

@@ -1,7 +1,5 @@
 """Memory options: the limit, eviction, encodings and lazy freeing."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ..kinds import INT_MIN, LONG_MAX, Choice, Flag, Integer, Limit, Memory, PowerOfTwo, Text

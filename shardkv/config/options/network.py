@@ -1,7 +1,5 @@
 """Network, process and client options."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

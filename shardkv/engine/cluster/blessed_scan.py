@@ -1,7 +1,5 @@
 """BLESS SCAN over all shards. A cursor names a slot, so every shard can be asked with the same one."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...cluster.proxy.division import first_error

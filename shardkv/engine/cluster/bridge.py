@@ -9,8 +9,6 @@ decides that, when no request is running and all replies are in their sessions. 
 request has taken. If the engine notices the end of the lease sooner, it only postpones further requests until then.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from math import inf

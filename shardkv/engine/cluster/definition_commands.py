@@ -1,7 +1,5 @@
 """The internal commands by which nodes and ``shardkv-admin`` compare and repair definitions."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...cluster.shared.definitions import Definitions

@@ -11,8 +11,6 @@ Both depend on other nodes, so the failover goes on without them after a while. 
 completes the transactions.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from ...state.client_pause import Reason

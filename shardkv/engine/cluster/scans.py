@@ -11,8 +11,6 @@ The first page of an iteration that meets the first two is empty, so that the re
 doubt an iteration covers the whole cluster, which at worst repeats keys.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 

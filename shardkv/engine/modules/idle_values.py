@@ -4,8 +4,6 @@ An incremental walk visits the values of idle slots. Busy slots can have idle va
 visited. No walk starts if no command has run since the last one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Final
 

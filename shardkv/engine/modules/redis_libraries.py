@@ -3,8 +3,6 @@
 Such a line loads nothing. Its arguments set the options that Redis 8 has in their place.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final

@@ -4,8 +4,6 @@ A name means, in this order: a built-in type or Redis's library for it, a ``.py`
 ``shardkv.modules``, an importable ``package.module[:attribute]``. Nothing is loaded only because it is installed.
 """
 
-from __future__ import annotations
-
 import sys
 from functools import cache
 from importlib import import_module, invalidate_caches

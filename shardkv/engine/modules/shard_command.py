@@ -1,7 +1,5 @@
 """The internal commands that bracket a request sent to all shards (``state/modules/shards.py``)."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...acl.selector import Selector

@@ -5,8 +5,6 @@ writes, for example after a script has used ``redis.set_repl``. Any other error 
 value. The load or the link must then stop, or the node would serve a part of the data as if it were all.
 """
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, Final
 

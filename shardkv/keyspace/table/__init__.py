@@ -3,8 +3,6 @@
 ``compact_pure`` defines the interface with dicts. ``compact`` is its compiled equivalent, with one block per key.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ...extensions import is_compiled

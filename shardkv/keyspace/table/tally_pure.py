@@ -5,8 +5,6 @@ and takes back with the key. Whenever the table hands out an object that can cha
 and ``Database.settle`` weighs it after the command.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from math import inf
 from sys import getsizeof

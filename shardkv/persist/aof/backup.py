@@ -1,7 +1,5 @@
 """The node interface for BACKUP. A backup is a multi-part AOF: a snapshot, the writes since, and a manifest."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Protocol
 

@@ -3,8 +3,6 @@
 Every kind is read. Values are written as strings, which Redis accepts for all of them.
 """
 
-from __future__ import annotations
-
 from struct import unpack
 from typing import TYPE_CHECKING, Final
 

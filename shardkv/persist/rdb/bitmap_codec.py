@@ -1,7 +1,5 @@
 """Bitmaps: the length in bytes, and the ones as a string in the portable format of 64-bit Roaring."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ...values.bitmaps import BitmapValue

@@ -5,8 +5,6 @@ the type, and returns the value and its end position. It raises ``Short`` or Ind
 ``Malformed`` for invalid input, ``Repairable`` for inconsistent but recoverable input, and ``EmptyValue``.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final
 
 from ...values.arrays import ArrayValue

@@ -1,7 +1,5 @@
 """Errors in RDB data."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final
 
 from ...errors import ReplyError

@@ -1,7 +1,5 @@
 """Encodes and decodes hashes, including field expiry times."""
 
-from __future__ import annotations
-
 from struct import Struct
 from typing import TYPE_CHECKING, Any, Final
 

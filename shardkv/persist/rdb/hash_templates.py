@@ -4,8 +4,6 @@ A file has each template once (ID, field count, names), and hashes refer to it. 
 The values follow as strings, or as one listpack that starts with the template's ID.
 """
 
-from __future__ import annotations
-
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Lists to bytes and back."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import groupby
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """LZF string compression for RDB, using liblzf and validating its results."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """RDB constants: versions, opcodes, value types and length encodings."""
 
-from __future__ import annotations
-
 from typing import Final
 
 MAGIC: Final = b"REDIS"

@@ -4,8 +4,6 @@ A value is plain if it is a string other than a HyperLogLog, or a list, set, has
 expires. Live imports store digests of this form, so it must never change.
 """
 
-from __future__ import annotations
-
 from msgpack import packb
 
 from ...values.hashes import HashValue

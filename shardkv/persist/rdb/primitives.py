@@ -4,8 +4,6 @@ Readers take ``bytes`` and a position and return the next position. Missing byte
 truncated slice is detected at the next read). Invalid bytes raise ``Malformed``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from struct import Struct
 from typing import Final

@@ -1,7 +1,5 @@
 """Verifies that a file can be loaded before the existing data is dropped."""
 
-from __future__ import annotations
-
 import weakref
 from functools import partial
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Sets to bytes and back."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ...resp.numbers import integer_of

@@ -1,7 +1,5 @@
 """The pure Python version of ``slot_writer``: encodes the keys of a slot."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from struct import Struct
 from typing import TYPE_CHECKING, Any, Final

@@ -1,7 +1,5 @@
 """The idle time or the access frequency that a snapshot has before each key under an LRU, LRM or LFU policy."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from ...keyspace.key_usage import LFU_MOST, SHIFT

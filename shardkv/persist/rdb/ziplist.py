@@ -1,7 +1,5 @@
 """Ziplists, the predecessor of listpacks before Redis 7.0. Read only."""
 
-from __future__ import annotations
-
 from struct import Struct
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Zipmaps, the encoding of small hashes before Redis 2.6. Read only."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...values.corruption import Malformed

@@ -1,7 +1,5 @@
 """Sorted sets to bytes and back."""
 
-from __future__ import annotations
-
 from struct import Struct
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Connecting and disconnecting clients."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -3,8 +3,6 @@
 The node calls ``weigh`` whenever a buffer changes. All sizes are bytes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING, Final
 

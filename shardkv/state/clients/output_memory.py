@@ -5,8 +5,6 @@ and a published message is encoded once. The limits of a client count all that i
 ``used_memory`` counts each piece once. All sizes are bytes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from sys import getrefcount
 from typing import Final

@@ -5,8 +5,6 @@ and ask for the node's state. Any other request gets the error of ``maxclients``
 to belong to a node or to ``shardkv-admin``.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from ..session import Session

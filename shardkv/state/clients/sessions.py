@@ -1,7 +1,5 @@
 """The connected clients by ID."""
 
-from __future__ import annotations
-
 from ..call import Call
 from ..session import Session
 from ..world import World

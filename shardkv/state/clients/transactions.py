@@ -1,7 +1,5 @@
 """Queueing and running transactions (MULTI, EXEC, WATCH)."""
 
-from __future__ import annotations
-
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 

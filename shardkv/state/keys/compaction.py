@@ -3,8 +3,6 @@
 A *pass* chooses the pages to empty, and then walks all keys in small steps. It reads a block only to move it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 

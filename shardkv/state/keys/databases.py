@@ -1,7 +1,5 @@
 """The numbered databases of a node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import islice
 from math import inf

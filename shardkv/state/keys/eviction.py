@@ -1,7 +1,5 @@
 """Evicts the keys that the policy chooses, and reports and propagates their deletion."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import inf
 from typing import TYPE_CHECKING, Final

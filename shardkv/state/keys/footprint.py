@@ -6,8 +6,6 @@ and the keys that clients cache. Those are added up here, periodically. The peak
 a value which only Python can weigh, while it stays at its key. The peak of the other keys is exact.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

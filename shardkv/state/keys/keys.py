@@ -1,7 +1,5 @@
 """The data set, and operations on whole databases."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The base class of a module's state beside the keys, such as an index."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import ClassVar
 

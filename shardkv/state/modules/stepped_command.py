@@ -4,8 +4,6 @@ Between two slices, and while other shards answer, the client is blocked like on
 have changed meanwhile, so a write passes the gates again before each slice.
 """
 
-from __future__ import annotations
-
 from math import inf
 from typing import Any, Final
 

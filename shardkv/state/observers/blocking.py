@@ -5,8 +5,6 @@ are served in the order in which they became ready, and their clients in the ord
 after the command, transaction or script that touched them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, Protocol

@@ -1,7 +1,5 @@
 """When each blocked client is next due, for its timeout or for a retry."""
 
-from __future__ import annotations
-
 from heapq import heappop, heappush
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Whether a write has to be reported to anything. Usually it does not, and then it costs one flag check."""
 
-from __future__ import annotations
-
 from enum import IntEnum, auto
 
 from ..keys.databases import Databases

@@ -1,7 +1,5 @@
 """MONITOR: clients that are sent every request."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...declaration.flags import Flags

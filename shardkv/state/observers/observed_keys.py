@@ -1,7 +1,5 @@
 """The keys that clients watch or are blocked on, so that a write to any other key costs one lookup at most."""
 
-from __future__ import annotations
-
 from .interests import Interest, Interests
 
 

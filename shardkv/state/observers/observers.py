@@ -1,7 +1,5 @@
 """Reports a changed key to everything that depends on it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from ...keyspace.database import Database

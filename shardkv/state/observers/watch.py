@@ -1,7 +1,5 @@
 """WATCH: aborts the transactions of clients whose watched keys change."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from ...extensions import SharedField

@@ -10,8 +10,6 @@ logged in do not count. Nor do idle subscribers, blocked readers, the clients of
 ``cluster-proxy`` that have read no slot map, because nothing but a closed connection makes them move.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from ..clients.reserve import is_privileged

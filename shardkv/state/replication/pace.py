@@ -7,8 +7,6 @@ replica that needs more than ``PACE`` to reach that offset is behind. The primar
 ``engine/fast_path/quorum.pyx`` has ``compare``, compiled.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 from math import inf

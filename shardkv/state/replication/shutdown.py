@@ -13,8 +13,6 @@ A primary refuses SHUTDOWN while it writes its initial AOF. The sender of a sign
 after a signal the node keeps serving until that file is complete, and shuts down then.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 

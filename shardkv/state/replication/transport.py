@@ -1,7 +1,5 @@
 """The I/O that replication needs. The node's replication manager implements it."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:

@@ -1,7 +1,5 @@
 """What a replica has received from its primary and not applied yet."""
 
-from __future__ import annotations
-
 from ...extensions import SharedField
 from ...resp.parser import RequestParser
 from ..session import Session

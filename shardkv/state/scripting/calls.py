@@ -1,7 +1,5 @@
 """``redis.call``: checks and runs a command inside a script."""
 
-from __future__ import annotations
-
 from math import inf
 from typing import Any, Final, Protocol
 

@@ -4,8 +4,6 @@ The script runs in its own interpreter, which reports each ``redis.call``. With 
 child, and its changes are discarded. With SYNC it blocks the node, and its changes are kept.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final

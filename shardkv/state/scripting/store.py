@@ -1,7 +1,5 @@
 """Loaded scripts and functions, and what a request may do according to its command's or its script's flags."""
 
-from __future__ import annotations
-
 from ...declaration.flags import Flags
 from ...declaration.spec import Command
 from ...errors import ReplyError

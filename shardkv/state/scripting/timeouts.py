@@ -4,8 +4,6 @@ The sandbox calls ``check_interruption`` every few milliseconds. Past the thresh
 which get BUSY for everything but the commands that can stop the script.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from ...config import Config

@@ -1,7 +1,5 @@
 """Reads and replaces the definitions of this node; see ``shardkv.cluster.shared.definitions``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 

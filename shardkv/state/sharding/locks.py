@@ -9,8 +9,6 @@ one. Fences are not logged.
 A replica mirrors its primary's locks for the case that it is promoted, but does not enforce them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Final

@@ -9,8 +9,6 @@ Some writes change keys that they do not name. While such a key may be leaving, 
 postpones those writes too (``Routes.may_reach_migrating``).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@ A replica never skips checks, because a gate has to refuse writes. While it hold
 the fast path answers its reads. In a cluster that applies to the replica port, and after READONLY to the shard's slots.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from ...keyspace.slots import SLOT_COUNT

@@ -1,7 +1,5 @@
 """The node's place in a cluster. A standalone node serves all slots."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final

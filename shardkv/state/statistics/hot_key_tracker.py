@@ -1,7 +1,5 @@
 """The state behind HOTKEYS: the latest measurement, and when it ends."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@ A request adds its CPU time and its bytes in and out to the slot of its keys. A 
 SPUBLISH includes the messages to local subscribers. A write includes what it sends to each replica.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 

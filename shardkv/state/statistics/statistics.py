@@ -1,7 +1,5 @@
 """Everything that an engine counts and measures."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ...config import Config

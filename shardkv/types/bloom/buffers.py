@@ -1,7 +1,5 @@
 """Zeroed buffers. The compiled versions leave it to Linux to zero each page of a large one when it is first used."""
 
-from __future__ import annotations
-
 from array import array
 from typing import TYPE_CHECKING
 

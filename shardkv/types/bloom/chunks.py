@@ -4,8 +4,6 @@ A filter is dumped as a header (iterator 1) followed by its arrays. A chunk's it
 bytes up to the chunk's end. No chunk spans two arrays.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Chooses between the compiled inner loops and their Python versions."""
 
-from __future__ import annotations
-
 from importlib import import_module
 from types import ModuleType
 

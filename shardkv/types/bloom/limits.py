@@ -1,7 +1,5 @@
 """The bounds that commands, options and loaders share."""
 
-from __future__ import annotations
-
 from typing import Final
 
 MAX_UINT32: Final = 2**32 - 1

@@ -1,7 +1,5 @@
 """MurmurHash2 (Austin Appleby, public domain). It is part of the format of count-min and Top-K sketches."""
 
-from __future__ import annotations
-
 from struct import unpack_from
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The options of the probabilistic types."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """What the five types have in common."""
 
-from __future__ import annotations
-
 from ...module import Malformed, Value
 
 

@@ -1,7 +1,5 @@
 """Reads values, whether they are texts or trees."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import chain
 from typing import TYPE_CHECKING, Any

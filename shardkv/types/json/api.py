@@ -1,7 +1,5 @@
 """What search indexes use of JSON documents."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

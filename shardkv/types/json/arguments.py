@@ -1,7 +1,5 @@
 """Reads the arguments of JSON commands. The errors are RedisJSON's, some of which have no error code."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...module import Context, ReplyError, WrongType

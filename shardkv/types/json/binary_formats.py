@@ -3,8 +3,6 @@
 Only the types that JSON has are accepted. Each function returns JSON text.
 """
 
-from __future__ import annotations
-
 from io import BytesIO
 from struct import calcsize, iter_unpack, unpack
 from struct import error as StructError

@@ -1,7 +1,5 @@
 """Counts the work of evaluating a path, to pause it and to abort it."""
 
-from __future__ import annotations
-
 from math import inf
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Builds a value from its members or pages, front to back."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 
 from . import access, name_index

@@ -1,7 +1,5 @@
 """The declarations of the commands. Their code is imported at the first call, to keep the start of a node short."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 from importlib import import_module

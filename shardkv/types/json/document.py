@@ -1,7 +1,5 @@
 """The stored value. It is imported when a node starts, and imports what it needs later."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Final, Self
 

@@ -1,7 +1,5 @@
 """Makes changed copies of values. Each change costs one page and the branches above it."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator
 from itertools import accumulate

@@ -1,7 +1,5 @@
 """The functions of JSONPath. For arguments of the wrong type each gives nothing."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from functools import partial

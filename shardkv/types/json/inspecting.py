@@ -1,7 +1,5 @@
 """Commands that describe values: their types, lengths, names and memory."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...module import Context, ReplyError

@@ -1,7 +1,5 @@
 """Reads a document from a snapshot or DUMP payload of any release of RedisJSON."""
 
-from __future__ import annotations
-
 from math import isfinite
 
 from ...module import Malformed, Reader, ReplyError

@@ -5,8 +5,6 @@ Different names can share a hash, so a position is a candidate that the caller c
 keeps clients from choosing names that collide; it has no influence on any reply.
 """
 
-from __future__ import annotations
-
 from struct import Struct
 from typing import TYPE_CHECKING, Final
 

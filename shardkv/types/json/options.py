@@ -1,7 +1,5 @@
 """The options of JSON."""
 
-from __future__ import annotations
-
 from ...config.kinds import Flag
 from ...config.schema import IMMUTABLE, Option, Table
 

@@ -1,7 +1,5 @@
 """Arrays of floats with less precision (``JSON.SET ... FPHA``). They are held as text, with the digits that matter."""
 
-from __future__ import annotations
-
 from math import inf, isfinite
 from struct import pack, unpack
 from typing import Final

@@ -3,8 +3,6 @@
 The final copy of an array reply is one step, even if it has many megabytes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from io import BytesIO
 from typing import Final

@@ -1,7 +1,5 @@
 """The ways in which a write combines the results for its matches into one reply."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import Final

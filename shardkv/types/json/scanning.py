@@ -3,8 +3,6 @@
 A ``page`` is the compact text of an array or object; a ``text`` comes from a client and may be anything.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from ...extensions import is_compiled

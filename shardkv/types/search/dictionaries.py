@@ -1,7 +1,5 @@
 """The word lists of FT.DICTADD, which FT.SPELLCHECK can include or exclude."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Final
 

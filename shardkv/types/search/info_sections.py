@@ -1,7 +1,5 @@
 """The sections of ``INFO search``, under the names that Redis 8 gives them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import TYPE_CHECKING, Any, Final
 

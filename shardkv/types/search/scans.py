@@ -1,7 +1,5 @@
 """Scans of the existing keys. Indexes that start together, as after a restart, share one pass over them."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Hashable
 from typing import TYPE_CHECKING, Final

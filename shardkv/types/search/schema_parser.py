@@ -1,7 +1,5 @@
 """The arguments of FT.CREATE and FT.ALTER."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from itertools import pairwise

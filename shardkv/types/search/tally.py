@@ -1,7 +1,5 @@
 """Sums over all indexes, at a cost that depends only on how many have changed."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Hashable, Mapping
 from typing import TYPE_CHECKING, Any, Final

@@ -1,7 +1,5 @@
 """Commands that add samples. Replicas and the AOF always get the timestamp that was used."""
 
-from __future__ import annotations
-
 import math
 import operator
 from collections.abc import Callable

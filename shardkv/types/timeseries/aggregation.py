@@ -1,7 +1,5 @@
 """Aggregation of samples into time buckets: for range queries, compaction rules and GROUPBY."""
 
-from __future__ import annotations
-
 import math
 import sys
 from typing import TYPE_CHECKING, Final

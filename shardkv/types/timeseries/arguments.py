@@ -1,7 +1,5 @@
 """Reading the arguments of TS.* commands, which Redis finds by keyword, in any order, ignoring unknown words."""
 
-from __future__ import annotations
-
 from ...errors import ReplyError
 from ...resp.numbers import INT64_MIN, parse_float, parse_int
 

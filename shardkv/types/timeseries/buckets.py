@@ -1,7 +1,5 @@
 """Computes the buckets of a compaction rule from the samples of its source."""
 
-from __future__ import annotations
-
 from .aggregation import NEVER, TWA, Aggregator, bucket_of
 from .samples import MAX_TIME, SAMPLE, unpack
 from .timeline import Timeline

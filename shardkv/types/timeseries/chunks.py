@@ -9,8 +9,6 @@ Gorilla does (Pelkonen et al., 2015), lowest bit first:
   for the leading zeros, 6 bits for the width less one, and its bits in that new window.
 """
 
-from __future__ import annotations
-
 from struct import Struct
 from typing import TYPE_CHECKING, Final
 

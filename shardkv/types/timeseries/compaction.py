@@ -1,7 +1,5 @@
 """Keeps the destinations of compaction rules up to date. Replicas do the same; the results are not propagated."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ...module import Context

@@ -4,8 +4,6 @@ Options of the node apply only to requests of clients. What they contribute is s
 which therefore arrive at the same series under any configuration.
 """
 
-from __future__ import annotations
-
 from copy import copy
 
 from ...config.redaction import redact

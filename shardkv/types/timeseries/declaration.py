@@ -1,7 +1,5 @@
 """The declaration of the module."""
 
-from __future__ import annotations
-
 from ...module import Module
 from .index import LabelIndex
 from .options import SeriesOptions

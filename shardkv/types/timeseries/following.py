@@ -1,7 +1,5 @@
 """TS.READ: the samples from a timestamp on, optionally waiting for them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """GROUPBY ... REDUCE: combines the samples that several series have at the same timestamp."""
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from itertools import zip_longest
 from typing import Any, Final

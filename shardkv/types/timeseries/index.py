@@ -4,8 +4,6 @@ It is notified of stored series but not of deleted ones, so that it adds no cost
 Queries therefore check each key that it names, and a sweep removes the entries of keys that are gone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Set
 from typing import Final
 

@@ -1,7 +1,5 @@
 """TS.NRANGE and TS.NREVRANGE: the same range of several series, joined by timestamp."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...declaration import grammar

@@ -1,7 +1,5 @@
 """Commands that create and alter series and their rules, and delete samples."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...commands.keys.links import require_linked_keys

@@ -1,7 +1,5 @@
 """Commands that select series by label, in all shards of a cluster."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import msgpack

@@ -1,7 +1,5 @@
 """How the values of samples are written in requests and replies."""
 
-from __future__ import annotations
-
 import math
 import re
 from functools import cache

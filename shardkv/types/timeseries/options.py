@@ -1,7 +1,5 @@
 """The ``ts-*`` options: defaults for new series."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Final

@@ -3,8 +3,6 @@
 Nothing that is read is trusted: chunks are decoded with bounds checks and encoded again.
 """
 
-from __future__ import annotations
-
 from itertools import pairwise
 from typing import Any, Final
 

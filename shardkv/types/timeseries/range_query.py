@@ -1,7 +1,5 @@
 """The arguments of range queries."""
 
-from __future__ import annotations
-
 from itertools import takewhile
 from typing import Final
 

@@ -3,8 +3,6 @@
 A run is a bounded amount of work and may be empty. Callers let other clients in between runs.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left, bisect_right
 from collections.abc import Generator, Iterable, Iterator

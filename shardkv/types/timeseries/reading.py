@@ -1,7 +1,5 @@
 """Commands that read one series."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Generator
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The settings of a series, as TS.CREATE, TS.ALTER and the commands that create a series implicitly take them."""
 
-from __future__ import annotations
-
 from itertools import chain
 
 from ...module import ReplyError

@@ -1,7 +1,5 @@
 """The work per series of common queries, in single calls: a query over thousands of series is mostly this."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from ...extensions import is_compiled

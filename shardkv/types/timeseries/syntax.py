@@ -1,7 +1,5 @@
 """Parts of the grammar that several commands share, for COMMAND DOCS and the reference."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...declaration.grammar import Arg, block, double, flag, integer, maybe, one_of, value

@@ -1,7 +1,5 @@
 """The samples of one series: a list of chunks, with retention."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable
 from operator import attrgetter

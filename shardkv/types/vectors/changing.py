@@ -1,7 +1,5 @@
 """Commands that modify a vector set: VADD, VREM and VSETATTR."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -4,8 +4,6 @@ Each vector has an index (its *place*) and links to its neighbours on every laye
 from the entry point. Links are always bidirectional, which redis-server requires when it loads a graph.
 """
 
-from __future__ import annotations
-
 from array import array
 from typing import TYPE_CHECKING, Final
 

@@ -4,8 +4,6 @@ id, the links of each layer, and the scale.
 Redis also stores which link is the farthest; we omit that, and Redis recomputes it.
 """
 
-from __future__ import annotations
-
 from array import array
 from struct import Struct
 from typing import Final

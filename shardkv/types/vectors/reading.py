@@ -1,7 +1,5 @@
 """Commands that read a vector set and its elements."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from ...declaration.flags import Flags

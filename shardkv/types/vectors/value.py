@@ -1,7 +1,5 @@
 """The vector set value: named vectors with optional attributes, searchable by similarity."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from heapq import nsmallest
 from itertools import count, islice

@@ -4,8 +4,6 @@ A group holds each pending entry once, under its id, with its owner; a consumer 
 An entry that XNACK has released stays pending and is owned by ``NO_CONSUMER``.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Iterable, Iterator
 from heapq import heapify, heappop, heappush

@@ -3,8 +3,6 @@
 So they compare, hash and count up as integers do.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 SEQ_BITS: Final = 64

@@ -1,7 +1,5 @@
 """Idempotent producers of a stream (XADD IDMP): the idempotent IDs that each used lately, and their entries."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Sequence
 from typing import Final

@@ -4,8 +4,6 @@ The counters are the same as in Redis. After deletions in the middle, the distan
 the result is UNKNOWN in exactly the cases where it is in Redis.
 """
 
-from __future__ import annotations
-
 from ...extensions import SharedField
 from .groups import UNKNOWN, Group
 

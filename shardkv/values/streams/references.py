@@ -3,8 +3,6 @@
 A group refers to an entry that is pending in it, or that it has not read yet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from enum import Enum
 

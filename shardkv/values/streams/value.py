@@ -3,8 +3,6 @@
 Everything but the ends of the stream is reached by a binary search over the nodes.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 from operator import attrgetter

@@ -1,7 +1,5 @@
 """Benchmark rows of the probabilistic types."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from tests.bench.modules import Memory, Request, Speed

@@ -1,7 +1,5 @@
 """JSON documents of 1 KB and 100 KB."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from functools import lru_cache, partial

@@ -1,7 +1,5 @@
 """Time series: temperatures with one decimal, a sample per second."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from typing import Final

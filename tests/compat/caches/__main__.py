@@ -1,7 +1,5 @@
 """Runs workloads with consecutive seeds, and exits with 1 if the node has done anything wrong."""
 
-from __future__ import annotations
-
 import argparse
 import random
 import sys

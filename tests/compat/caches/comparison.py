@@ -1,7 +1,5 @@
 """Plays one workload on a node and on Redis, step by step, and judges what each has evicted."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from contextlib import ExitStack

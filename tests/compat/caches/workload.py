@@ -1,7 +1,5 @@
 """Draws a cache's options and the requests of its applications from a seed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import accumulate
 from random import Random

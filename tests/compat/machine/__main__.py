@@ -1,7 +1,5 @@
 """``python -m tests.compat.machine --minutes 60 --seed N``: the long form."""
 
-from __future__ import annotations
-
 import argparse
 import signal
 import sys

@@ -1,7 +1,5 @@
 """What Redis changed from 8.4 to 8.8: older versions and Valkey differ from shardkv here."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Tracks the state of the test clients, and skips requests that cannot be compared in that state."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Final

@@ -1,7 +1,5 @@
 """Compares XINFO replies of servers that create consumers at different times."""
 
-from __future__ import annotations
-
 import re
 from typing import Any, Final
 

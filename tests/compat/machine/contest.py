@@ -1,7 +1,5 @@
 """One sequence on both sides, step by step, until they differ."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Mapping, Sequence

@@ -4,8 +4,6 @@
 every Redis on purpose. What is particular to valkey-server is in ``valkey.py``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 

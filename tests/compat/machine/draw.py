@@ -1,7 +1,5 @@
 """Generates requests from a command's grammar, covering every option, with occasional extra, missing or wrong words."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random
 from typing import Final

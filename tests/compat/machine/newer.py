@@ -1,7 +1,5 @@
 """What Redis 8 and Valkey 9 do alike, and shardkv does not: each case by name, with its reason."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from .cases import Case, Difference, encoded

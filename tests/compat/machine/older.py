@@ -1,7 +1,5 @@
 """What Redis did before version 8, and shardkv, which follows 8.2, does not: each case by name, with its reason."""
 
-from __future__ import annotations
-
 from math import isclose
 from re import fullmatch
 from typing import Final

@@ -1,7 +1,5 @@
 """Runs many sequences against one server. Failures are shrunk, and each kind is reported once."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Pools of arguments. They are small, so that commands interact, and include edge cases."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from random import Random
 from typing import Final

@@ -1,7 +1,5 @@
 """Which commands are drawn against which server, and which are not, with the reason."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final

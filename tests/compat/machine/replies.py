@@ -1,7 +1,5 @@
 """Normalizes replies so that equivalent ones are equal."""
 
-from __future__ import annotations
-
 from re import fullmatch
 from typing import Any, Final
 

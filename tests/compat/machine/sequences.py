@@ -1,7 +1,5 @@
 """A sequence: a setup and steps, each a request of one of two clients."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from random import Random

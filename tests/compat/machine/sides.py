@@ -1,7 +1,5 @@
 """The two sides of a comparison. Each runs a client's request and returns the output."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Where Redis 8.8 differs from shardkv on purpose, each case with its reason."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Where valkey-server 9.1 differs from Redis 8.2, which we follow: each case by name, with its reason."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 from re import fullmatch

@@ -1,7 +1,5 @@
 """``python -m tests.compat.sessions --first 100 --count 500``: the long form."""
 
-from __future__ import annotations
-
 import argparse
 import signal
 import sys

@@ -5,8 +5,6 @@ stays at a real limit and evicts large keys as it sees fit. These are then delet
 told alike. In a *squeeze* ``maxmemory`` is 1 on both, which evicts every key with an expiry and refuses most writes.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager

@@ -1,7 +1,5 @@
 """Tries every variant of every example, and exits with 1 if one fails."""
 
-from __future__ import annotations
-
 import re
 import sys
 

@@ -1,7 +1,5 @@
 """The example requests, the keys that they need, and their variants with edge values."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import struct

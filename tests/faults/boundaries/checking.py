@@ -4,8 +4,6 @@ A request must be answered without an internal error and within ``MOST_CPU_SECON
 unchanged. If it changes them, they load again from a snapshot or the AOF, and ordinary commands work on them.
 """
 
-from __future__ import annotations
-
 import re
 import tempfile
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """``python -m tests.faults.crossings [--seed N] [--minutes M] [SCENE ...]``: the scenes in random order."""
 
-from __future__ import annotations
-
 import argparse
 import secrets
 import time

@@ -1,8 +1,6 @@
 """What happens to the cluster while it is written to. Each function under ``@scene`` is one case, and leaves three
 shards with a replica each."""
 
-from __future__ import annotations
-
 import tempfile
 
 from shardkv_cli.survey.view import parse_info

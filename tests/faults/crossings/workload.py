@@ -5,8 +5,6 @@ number, ``$t`` a timestamp that grows, ``$late`` an earlier one, and ``$far`` a 
 fail, as long as it fails in the model too.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from string import Template
 

@@ -1,7 +1,5 @@
 """``python -m tests.faults.histories [--seconds N] [--seed N] [--deployment NAME]``. Exits with 1 on an anomaly."""
 
-from __future__ import annotations
-
 import argparse
 import random
 import signal

@@ -1,7 +1,5 @@
 """Clients that run one transaction after the other. They never repeat a request, so each number is written once."""
 
-from __future__ import annotations
-
 import re
 import threading
 import time

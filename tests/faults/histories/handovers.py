@@ -1,7 +1,5 @@
 """Whole hosts fail around handovers of slots, more slots move without them, and they return with their old files."""
 
-from __future__ import annotations
-
 import time
 from random import Random
 

@@ -1,7 +1,5 @@
 """One host at a time starts from an older copy of its disk or is reset, and an operator pastes what ``check`` says."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import tempfile

@@ -1,7 +1,5 @@
 """One run: clients, faults, healing, and the verdict."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from collections import Counter

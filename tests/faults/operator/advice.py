@@ -1,7 +1,5 @@
 """The operator, who reads the output of ``check`` and does what it says."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import signal

@@ -1,7 +1,5 @@
 """The hosts of one cluster. Each is a network namespace with some nodes, which are forked from one process there."""
 
-from __future__ import annotations
-
 import json
 import os
 import resource

@@ -1,7 +1,5 @@
 """What can go wrong, and one run from a healthy cluster through its troubles to a healthy cluster."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 import time

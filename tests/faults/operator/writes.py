@@ -9,8 +9,6 @@ for both only the writes count that all three hosts had:
 The same holds after a command that has announced that it loses writes which a surviving disk has.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from .hosts import NODE_TIMEOUT, Cluster

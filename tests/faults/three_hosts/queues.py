@@ -5,8 +5,6 @@ job that was enqueued without an error, and a worker appends it to the file ``DO
 again, as a service manager would do.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

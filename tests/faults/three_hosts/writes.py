@@ -1,7 +1,5 @@
 """Clients on every host write through a fault. What have they lost, and how long have they waited?"""
 
-from __future__ import annotations
-
 import signal
 import time
 from collections.abc import Callable

@@ -1,8 +1,6 @@
 """Runs real cluster clients and queue workers through a rolling restart, a failover, a reshard, add-host, remove-host
 and a killed host, on shardkv and on Redis 8.8. Fails if shardkv harms a client more than docs/clients.md says."""
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import sys

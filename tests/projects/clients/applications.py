@@ -1,7 +1,5 @@
 """Processes of real cluster clients that keep using a cluster, and what each of them notices."""
 
-from __future__ import annotations
-
 import os
 import random
 import re

@@ -1,7 +1,5 @@
 """Runs all cluster clients at once through the changes of a cluster, and compares shardkv with Redis."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections import Counter

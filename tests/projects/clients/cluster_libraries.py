@@ -5,8 +5,6 @@ A program in ``cluster_programs`` gets ``default`` or ``replicas``, and some nod
 prints ``ready``, and then answers each line ``REQUEST KEY`` with ``+REPLY`` or ``-ERROR``.
 """
 
-from __future__ import annotations
-
 import shutil
 import sys
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Three shards on three hosts, of shardkv and of Redis 8.8, with the same changes. A host is a loopback address."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import time

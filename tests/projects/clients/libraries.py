@@ -3,8 +3,6 @@
 Interpreters come from Debian with all their libraries and run under that release's loader, whatever the system has.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

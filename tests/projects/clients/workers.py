@@ -1,7 +1,5 @@
 """A queue with workers that use redis-py, and whose jobs are counted."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Sequence

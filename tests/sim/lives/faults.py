@@ -1,7 +1,5 @@
 """Faults that overlap. Each ends at its own time, at once or much later."""
 
-from __future__ import annotations
-
 from itertools import count, product
 
 from shardkv.cluster.orders import Failover

@@ -1,7 +1,5 @@
 """One life: rounds of faults and changes, after each of which the cluster must heal by itself."""
 
-from __future__ import annotations
-
 from math import inf
 from random import Random
 

@@ -1,7 +1,5 @@
 """Faults by which one node forgets what it has stored, and the repairs that ``shardkv-admin check`` asks for then."""
 
-from __future__ import annotations
-
 from shardkv.cluster.orders import Failover, ForgetNode, Replicate, ResetNode, SetVoters
 from shardkv.cluster.topology.nodes import ALL_SLOTS, FAILING, HANDSHAKE
 from shardkv.resp.replies import OK

@@ -1,7 +1,5 @@
 """A life of three to six nodes, with many faults of only a few kinds, so that those kinds meet in every order."""
 
-from __future__ import annotations
-
 from random import Random
 
 from tests.sim.lives.faults import NETWORK_FAULTS, NODE_FAULTS, REPLICA_FAULTS, Faults

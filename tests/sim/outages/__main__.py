@@ -1,7 +1,5 @@
 """Run the whole search, or a part of it, and print each case that breaks the promise."""
 
-from __future__ import annotations
-
 import gc
 import multiprocessing
 import re

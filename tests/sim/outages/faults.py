@@ -3,8 +3,6 @@
 A fault that returns 0 is either over at once, or leaves the host in its new state for good.
 """
 
-from __future__ import annotations
-
 from functools import wraps
 
 from tests.sim.conftest import NODE_TIMEOUT

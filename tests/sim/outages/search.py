@@ -12,8 +12,6 @@ other fault the seed chooses a few events, unless all are asked for. In a pair, 
 and the second at a change of a view that follows from it. ``is_paired`` says which clusters get pairs.
 """
 
-from __future__ import annotations
-
 from itertools import product
 from math import inf
 from random import Random

@@ -1,7 +1,5 @@
 """The estimates keep their promises, also where Redis Stack's do not."""
 
-from __future__ import annotations
-
 from bisect import bisect
 from collections import Counter
 from math import isfinite

@@ -1,7 +1,5 @@
 """Count-min's cell sizes and negative increments, as the documentation of Redis 8.12 describes them."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.persist.rdb.module_codec import module_id

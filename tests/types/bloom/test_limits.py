@@ -1,7 +1,5 @@
 """Size limits and options, and that replicas agree whatever theirs are."""
 
-from __future__ import annotations
-
 import tracemalloc
 from struct import pack
 

@@ -1,7 +1,5 @@
 """The checks of all modules, and the types on real nodes."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

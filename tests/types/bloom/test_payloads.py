@@ -1,7 +1,5 @@
 """Payloads and chunks: those of Redis Stack, round trips, and damaged ones."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from random import Random
 from struct import pack

@@ -1,7 +1,5 @@
 """The recorded scenarios of Redis Stack 7.4.1; docs/differences.md lists the intended differences."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

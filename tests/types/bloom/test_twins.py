@@ -1,7 +1,5 @@
 """The compiled kernels and the fast path's handlers give exactly the results of the plain Python code."""
 
-from __future__ import annotations
-
 from importlib import import_module
 
 import pytest

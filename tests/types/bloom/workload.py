@@ -1,7 +1,5 @@
 """Random requests for all five types, on keys that share a hash slot."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import partial
 from random import Random

@@ -1,7 +1,5 @@
 """Fixtures of the JSON tests."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

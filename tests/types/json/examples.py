@@ -1,7 +1,5 @@
 """Seeded random documents, paths and requests."""
 
-from __future__ import annotations
-
 import json
 from random import Random
 from typing import Any

@@ -1,7 +1,5 @@
 """Paths and their regular expressions: results beyond the recordings, and limits."""
 
-from __future__ import annotations
-
 import re
 from random import Random
 

@@ -1,7 +1,5 @@
 """DUMP payloads: those of Redis Stack, other encodings, and damaged ones."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from random import Random
 

@@ -1,7 +1,5 @@
 """JSON commands reply, notify and replicate as Redis Stack 7.4 did. docs/json.md explains the differences."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.support.recordings import Difference, check

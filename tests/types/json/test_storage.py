@@ -1,7 +1,5 @@
 """A document gives back the root that it was given, wherever it keeps that, and also after compaction."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The fast path and the kernels do what the plain Python code does."""
 
-from __future__ import annotations
-
 import sys
 from importlib import import_module
 from importlib.util import find_spec, module_from_spec

@@ -1,7 +1,5 @@
 """Parsing and editing agree with Python's own JSON, lists and dicts, and keep trees consistent."""
 
-from __future__ import annotations
-
 import json
 from itertools import count
 from random import Random

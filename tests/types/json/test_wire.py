@@ -1,7 +1,5 @@
 """Documents on real nodes: through a failover, a reshard and restarts."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

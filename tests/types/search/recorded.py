@@ -4,8 +4,6 @@ Replies are compared with their RESP types. Ignored: the order of maps, of sets 
 beyond the sixth, and sizes and times in FT.INFO. ``python -m tests.types.search.recorded [PATTERN]`` prints mismatches.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Iterator

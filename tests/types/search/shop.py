@@ -1,7 +1,5 @@
 """A small catalogue for the tests of aggregations, and requests whose replies do not depend on sharding."""
 
-from __future__ import annotations
-
 import shlex
 from array import array
 from collections.abc import Iterator

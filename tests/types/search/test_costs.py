@@ -1,7 +1,5 @@
 """Work and memory grow with the job only, and what could grow without end is refused."""
 
-from __future__ import annotations
-
 from shlex import split
 
 import pytest

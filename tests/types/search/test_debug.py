@@ -1,7 +1,5 @@
 """FT.DEBUG shows what an index holds, and controls its sweeps and its expiry."""
 
-from __future__ import annotations
-
 from itertools import product
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Corners of queries, JSON documents, aggregations and profiles that the recordings lack."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import count
 from typing import Any

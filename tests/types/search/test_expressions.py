@@ -1,7 +1,5 @@
 """The expression language, beyond what the recordings of Redis Stack cover."""
 
-from __future__ import annotations
-
 import math
 from random import Random
 

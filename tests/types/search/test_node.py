@@ -1,7 +1,5 @@
 """On a real node, where indexing and long queries run in slices."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Any

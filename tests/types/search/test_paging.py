@@ -1,7 +1,5 @@
 """The pages of a sorted or scored result hold each row once, whichever node of a cluster is asked for each."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Definitions, dictionaries and suggestions in snapshots, the AOF, replicas, backups and imports."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from typing import Any

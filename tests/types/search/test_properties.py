@@ -1,7 +1,5 @@
 """After any history an index equals a rebuilt one, and finds what a plain filter over the documents finds."""
 
-from __future__ import annotations
-
 import json
 from random import Random
 from typing import Any

@@ -1,7 +1,5 @@
 """What the release notes of Redis 8.0 to 8.10 change beside Redis Stack 7.4, which has no recordings for it."""
 
-from __future__ import annotations
-
 from shlex import split
 
 import pytest

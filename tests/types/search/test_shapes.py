@@ -1,7 +1,5 @@
 """GEOSHAPE: validation, relations on the plane, and what the globe adds."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """COMPRESSION SQ8 and version 28 of the stored definitions, which is constructed from its description."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.errors import ReplyError

@@ -1,7 +1,5 @@
 """What a node writes of a definition, it reads back, whatever the fields and terms are called."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """FT.SUGGET against a search through all strings."""
 
-from __future__ import annotations
-
 from random import Random
 
 from shardkv.types.search.slicing import finished

@@ -1,7 +1,5 @@
 """Columns behave like dicts, and vocabularies like sorted sets."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Callable
 from random import Random

@@ -1,7 +1,5 @@
 """``timefmt`` formats as glibc does, on every platform."""
 
-from __future__ import annotations
-
 import platform
 import time
 from datetime import UTC, datetime, timedelta

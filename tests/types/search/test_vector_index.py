@@ -1,7 +1,5 @@
 """Vector indexes against a plain computation of all distances, and the compiled kernels against the plain ones."""
 
-from __future__ import annotations
-
 import math
 from array import array
 from random import Random

@@ -1,7 +1,5 @@
 """Requests written as text."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

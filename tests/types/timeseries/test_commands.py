@@ -1,7 +1,5 @@
 """What the recordings of Redis Stack do not cover: options, rights, the index, limits, and Redis's faults."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,7 +1,5 @@
 """The compiled kernels of time series give the same results as the plain code, to the last bit."""
 
-from __future__ import annotations
-
 import math
 import sys
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Time series on real nodes: restarts, replicas, and clusters."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from random import Random

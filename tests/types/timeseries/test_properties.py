@@ -1,7 +1,5 @@
 """What holds for any sequence of requests to time series."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 

@@ -1,7 +1,5 @@
 """What Redis 8.6 to 8.10 added to time series. No recording covers it; the values are worked out from the samples."""
 
-from __future__ import annotations
-
 import pytest
 
 from shardkv.errors import ReplyError

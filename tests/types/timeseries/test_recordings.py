@@ -1,7 +1,5 @@
 """Time series reply, publish events and propagate as recorded from Redis Stack 7.4."""
 
-from __future__ import annotations
-
 from operator import itemgetter
 from pathlib import Path
 

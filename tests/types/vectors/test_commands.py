@@ -1,7 +1,5 @@
 """Vector sets: elements found by how near their vectors are."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """The compiled loops of vector sets give the same as the plain functions, to the last bit."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from importlib.util import find_spec, module_from_spec

@@ -1,7 +1,5 @@
 """Whether the nodes of a cluster agree."""
 
-from __future__ import annotations
-
 import subprocess
 
 

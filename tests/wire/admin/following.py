@@ -1,7 +1,5 @@
 """Starts a live import, and waits until it follows its source."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

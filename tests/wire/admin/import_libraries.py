@@ -1,7 +1,5 @@
 """The function libraries of a server."""
 
-from __future__ import annotations
-
 from tests.support.any_cluster import ask
 from tests.support.processes import Server
 

@@ -1,7 +1,5 @@
 """An old and a new server, and the imports between them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path

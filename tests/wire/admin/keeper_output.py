@@ -1,7 +1,5 @@
 """Reads what a keeper prints."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """Runs the subcommands that report on keys."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Runs an import that may be refused."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from click.testing import CliRunner, Result

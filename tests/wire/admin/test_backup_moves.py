@@ -1,7 +1,5 @@
 """A backup that succeeds is complete, and holds no outdated copies, while slots move or nodes fail over."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 from shardkv_cli.client import Client

@@ -1,7 +1,5 @@
 """shardkv-admin names the cause of an error, and works from any node."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.certificates import Authority

@@ -1,7 +1,5 @@
 """add-host and remove-host with the default durability. A host is a loopback address."""
 
-from __future__ import annotations
-
 import json
 import socket
 from contextlib import ExitStack

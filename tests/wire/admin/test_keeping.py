@@ -1,7 +1,5 @@
 """shardkv-admin up with real nodes: it creates a cluster, replaces lost nodes and rebalances load."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """What a live import compares before it reports success, and which of the target's keys it deletes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A live import's requirements and refusals. A refusal changes nothing."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -3,8 +3,6 @@
 The model sees the servers only through ordinary commands. SHARDKV_SEED chooses the history.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """shardkv-admin against real redis-server processes: redis-cli must accept the clusters that it creates."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import socket

@@ -1,7 +1,5 @@
 """Undoing FLUSHALL with the AOF of a real node."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Every subcommand of ``redis-cli --cluster``, the unmodified one of Redis 7.0, against real nodes."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import re

@@ -1,7 +1,5 @@
 """shardkv-admin and replicas: a new cluster's replicas are in sync, and check reports those that are not."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 

@@ -1,7 +1,5 @@
 """shardkv-admin with clusters of one shard: creating them, their voters, and their endpoint ports."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.forks import run_admin

@@ -1,7 +1,5 @@
 """Requests that a client sends while it is blocked, as libraries for Node.js do."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """What INFO reports about requests that are over before anybody asks."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

@@ -1,7 +1,5 @@
 """A node survives any input on its ports, and logs at most one line per connection."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterator
 

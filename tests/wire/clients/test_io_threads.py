@@ -1,7 +1,5 @@
 """Clients that I/O threads serve see the same behaviour as clients of the main thread."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterator
 from functools import partial

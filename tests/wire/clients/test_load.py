@@ -4,8 +4,6 @@ Every test prints its measurements (``-rA`` shows them). Latency is wall time wh
 (``tests.support.latency``), and otherwise the node's CPU time.
 """
 
-from __future__ import annotations
-
 import resource
 import selectors
 import socket

@@ -1,7 +1,5 @@
 """Requests with thousands of arguments and replies of megabytes, however their bytes arrive."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

@@ -1,7 +1,5 @@
 """Unmodified clients: redis-cli, redis-py, and coredis under trio; one node and a cluster."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """A node's sockets: limits, idle clients, slow and vanishing ones, and what CLIENT says of them."""
 
-from __future__ import annotations
-
 import grp
 import os
 import re

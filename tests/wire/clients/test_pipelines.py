@@ -1,7 +1,5 @@
 """Fragmented pipelines get the same replies as unfragmented ones."""
 
-from __future__ import annotations
-
 import time
 from random import Random
 

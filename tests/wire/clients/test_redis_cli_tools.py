@@ -1,7 +1,5 @@
 """The tools in redis-cli against a node, beside a redis-server with the same data: what they find, count and draw."""
 
-from __future__ import annotations
-
 import os
 import re
 import select

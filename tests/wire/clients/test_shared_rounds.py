@@ -1,7 +1,5 @@
 """What one client does in a round affects the other clients of that round as if each had a round of its own."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """The number of clients that I/O threads serve."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager

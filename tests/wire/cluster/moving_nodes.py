@@ -1,7 +1,5 @@
 """Nodes that start again at other addresses."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager

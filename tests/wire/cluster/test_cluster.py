@@ -1,7 +1,5 @@
 """A cluster of real nodes, as redis-cli, redis-py and shardkv-admin see it."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Search definitions and functions reach every shard: by themselves, or by ``shardkv-admin fix``."""
 
-from __future__ import annotations
-
 import pytest
 from click.testing import CliRunner
 from redis import ResponseError

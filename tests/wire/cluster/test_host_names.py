@@ -1,7 +1,5 @@
 """Nodes that announce host names, with a name server that changes its answers or falls silent."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 import pytest

@@ -1,7 +1,5 @@
 """Cluster options: announced addresses, redirects, and replicas that never fail over."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

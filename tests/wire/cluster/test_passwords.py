@@ -1,7 +1,5 @@
 """A password closes the cluster bus, and can be changed while the cluster runs."""
 
-from __future__ import annotations
-
 import pytest
 
 import shardkv

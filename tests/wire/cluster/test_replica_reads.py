@@ -1,7 +1,5 @@
 """``cluster-replica-max-lag``: a replica whose copy is older sends readers to its primary."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from typing import Any

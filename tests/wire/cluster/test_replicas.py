@@ -1,7 +1,5 @@
 """Replicas in the cluster: real copies, which serve reads and take over with all that they have."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Traffic by slot where Valkey counts some bytes twice or not at all: transactions, scripts, requests that wait."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Data in the formats of Redis 8.8."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.support.wire import Client

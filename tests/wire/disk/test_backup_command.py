@@ -1,7 +1,5 @@
 """BACKUP, ``preload-file`` and ``aof-load-corrupt-tail-max-size``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A cluster of Redis or Valkey has moved slots and failed over. Each way into shardkv then gives all its data."""
 
-from __future__ import annotations
-
 import shutil
 from contextlib import ExitStack
 

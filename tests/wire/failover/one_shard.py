@@ -1,7 +1,5 @@
 """A shard whose primary is stopped."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from tests.support.forks import run_admin

@@ -1,7 +1,5 @@
 """Failover of real processes under the load of redis-py's cluster client (``tests.faults`` has the scenarios)."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """A primary that is cut off together with a client, in network namespaces."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.faults.stories import cut_a_primary_off, tell

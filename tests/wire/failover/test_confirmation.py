@@ -1,7 +1,5 @@
 """A replica gives up its data only for those of a confirmed primary."""
 
-from __future__ import annotations
-
 import pytest
 
 import shardkv

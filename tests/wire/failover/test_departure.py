@@ -3,8 +3,6 @@
 The timeouts are so long that only what a test does can end a wait.
 """
 
-from __future__ import annotations
-
 import signal
 import sys
 from collections.abc import Callable, Iterator

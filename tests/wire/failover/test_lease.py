@@ -1,7 +1,5 @@
 """What the end of a primary's lease means for the requests that are running or waiting."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack, suppress
 
 import pytest

@@ -1,7 +1,5 @@
 """A planned failover loses no acknowledged write, whether it has keys or not."""
 
-from __future__ import annotations
-
 import socket
 from itertools import count
 

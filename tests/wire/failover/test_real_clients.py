@@ -1,7 +1,5 @@
 """A short form of ``make clients``: the libraries that a stopping node has harmed most, and queue workers."""
 
-from __future__ import annotations
-
 import signal
 import sys
 from contextlib import suppress

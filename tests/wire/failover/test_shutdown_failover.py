@@ -1,7 +1,5 @@
 """A primary that is stopped lets a replica take over. The node timeout is so long that nothing else could."""
 
-from __future__ import annotations
-
 import signal
 import time
 from collections.abc import Callable

@@ -1,8 +1,6 @@
 """The cluster of docs/deploying.md under the Prometheus of docs/monitoring.md, with an operator who types the commands
 of a page. Callers use the manual's addresses and ports, and get those back in all output."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

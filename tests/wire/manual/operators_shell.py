@@ -1,7 +1,5 @@
 """Runs lines of the manual in the shell that deploying.md has prepared, with its password and TLS variables."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

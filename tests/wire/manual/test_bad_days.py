@@ -4,8 +4,6 @@ The stories' commands are typed as the page has them, and must print what the pa
 and keys may differ, and which of a host's nodes has which shard.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import textwrap

@@ -1,7 +1,5 @@
 """Every example runs and prints its expected output."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

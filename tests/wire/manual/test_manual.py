@@ -1,7 +1,5 @@
 """The code blocks of the README and the manual run, and their links resolve."""
 
-from __future__ import annotations
-
 import configparser
 import os
 import re

@@ -1,7 +1,5 @@
 """Fetches and parses a node's metrics and the documents of its dashboard."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64encode
 from collections.abc import Iterator, Mapping

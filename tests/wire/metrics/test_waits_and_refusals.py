@@ -1,7 +1,5 @@
 """An operator sees what the clients of real nodes wait for, and why they are refused."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """Clusters with keys in the slots that move."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

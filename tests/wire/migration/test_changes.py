@@ -1,7 +1,5 @@
 """Every change reaches a slot migration, and a failover of either side leaves the slot whole on one shard."""
 
-from __future__ import annotations
-
 import pytest
 
 import shardkv

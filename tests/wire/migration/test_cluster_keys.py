@@ -1,7 +1,5 @@
 """Keys stay until another node has them, whatever an operator types, and wherever a node or redis-cli is killed."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import secrets

@@ -1,7 +1,5 @@
 """CLUSTER MIGRATION, and other commands of Redis 8.10 in a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,8 +1,6 @@
 """A slot keeps one owner when a side of its migration is replaced at the last moment. ``test_handover.py`` has the
 other moments."""
 
-from __future__ import annotations
-
 import pytest
 
 import shardkv

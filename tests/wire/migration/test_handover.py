@@ -1,7 +1,5 @@
 """The handover of slots between real nodes, stopped at each of its steps by a relay in front of the target."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """MIGRATE to a target that answers in pieces, falls silent, or ends a connection that was kept for the next time."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Slot migration under client load: by redis-cli, by shardkv-admin, and atomically."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import secrets

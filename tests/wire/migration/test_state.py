@@ -1,7 +1,5 @@
 """What a node holds about a slot or a database besides its keys is right after a migration of either kind."""
 
-from __future__ import annotations
-
 import pytest
 
 import shardkv

@@ -1,7 +1,5 @@
 """Atomic slot migrations pass on each write once, and fail with their reason if they cannot complete."""
 
-from __future__ import annotations
-
 import json
 from itertools import cycle
 

@@ -1,7 +1,5 @@
 """A node and its installation: replaced while it runs, without docstrings, without the compiled data plane."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

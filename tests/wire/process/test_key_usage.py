@@ -1,7 +1,5 @@
 """A key keeps its idle time or its LFU counter wherever it is loaded."""
 
-from __future__ import annotations
-
 import pytest
 
 import shardkv

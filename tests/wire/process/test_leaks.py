@@ -1,7 +1,5 @@
 """No request path leaks memory."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import cycle, islice
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Every log line of a running node follows the configured format."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable

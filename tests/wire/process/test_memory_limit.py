@@ -1,7 +1,5 @@
 """A node enforces maxmemory and gives memory back, and its replicas and AOF keep the same keys."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

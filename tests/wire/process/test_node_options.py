@@ -1,7 +1,5 @@
 """CONFIG on a running node: changes take effect, and a failed CONFIG SET changes nothing."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """A node stops cleanly whenever it is told to, and keeps no client waiting meanwhile."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

@@ -1,7 +1,5 @@
 """Options of the process around a node: its title, the address it dials from, the watchdog, the locale."""
 
-from __future__ import annotations
-
 import os
 import signal
 import syslog

@@ -1,7 +1,5 @@
 """A node to which the system refuses memory logs that and exits, and keeps no half of a write."""
 
-from __future__ import annotations
-
 import os
 import resource
 import sys

@@ -1,7 +1,5 @@
 """An idle node, and one that a browser sends HTTP to."""
 
-from __future__ import annotations
-
 import socket
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Output that many clients wait for counts once in ``used_memory``, and in full for the limits of each client."""
 
-from __future__ import annotations
-
 import re
 import socket
 from collections.abc import Callable

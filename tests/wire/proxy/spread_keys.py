@@ -1,7 +1,5 @@
 """Keys that belong to different shards."""
 
-from __future__ import annotations
-
 from tests.support.wire_replies import Refusal
 
 #: Keys of the first, second and third shard.

@@ -1,7 +1,5 @@
 """``cluster-proxy``: ACL checks, and how the node connects to its peers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from pathlib import Path
 

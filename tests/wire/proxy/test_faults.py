@@ -1,7 +1,5 @@
 """One node of a cluster answers as one redis-server does, while slots move and while a primary dies."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from random import Random

@@ -1,7 +1,5 @@
 """Celery, RQ and django-redis, unchanged, through one node of a cluster that reshards and loses a primary meanwhile."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

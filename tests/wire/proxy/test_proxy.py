@@ -1,7 +1,5 @@
 """A client without cluster support uses one node as if it were a standalone Redis (``cluster-proxy``)."""
 
-from __future__ import annotations
-
 import re
 import socket
 import threading

@@ -1,7 +1,5 @@
 """The commands and data of Redis 8.12 on three shards that act as one server, and in the in-process client."""
 
-from __future__ import annotations
-
 import pytest
 
 import shardkv

@@ -1,7 +1,5 @@
 """The replica port: with one shard, a replica is a standalone replica there."""
 
-from __future__ import annotations
-
 import socket
 import time
 from contextlib import ExitStack

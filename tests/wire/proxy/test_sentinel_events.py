@@ -1,7 +1,5 @@
 """What a cluster's nodes do for Sentinel clients when a service changes."""
 
-from __future__ import annotations
-
 import pytest
 from shardkv_testing.cluster import Cluster
 

@@ -1,7 +1,5 @@
 """With ``single_endpoint``, any node of a cluster behaves like one server. The protocol is tested in ``tests/sim``."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """A single endpoint through failovers, migrations, backups and new nodes, and with limits for its clients."""
 
-from __future__ import annotations
-
 import threading
 from contextlib import ExitStack, closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reads a node's answers and its INFO."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from tests.support.processes import wait_for

@@ -1,7 +1,5 @@
 """With ``durability quorum``, a long pipeline of writes goes at the pace of the replicas."""
 
-from __future__ import annotations
-
 import time
 from contextlib import contextmanager, suppress
 from threading import Thread

@@ -1,7 +1,5 @@
 """Troubles that must not stop a cluster of the production configuration. ``tests/sim/outages`` has many more."""
 
-from __future__ import annotations
-
 import shutil
 import socket
 from contextlib import ExitStack

@@ -1,8 +1,6 @@
 """Replication failures: garbage, broken snapshots, wrong passwords. Each is logged once and retried, and the old data
 stays."""
 
-from __future__ import annotations
-
 import queue
 import socket
 import threading

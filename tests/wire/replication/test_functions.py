@@ -1,7 +1,5 @@
 """Libraries of functions travel with a full synchronisation: through a file or without one, from redis-server, too."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

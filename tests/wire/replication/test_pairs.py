@@ -1,7 +1,5 @@
 """Two real servers, one the replica of the other: shardkv with shardkv, and with redis-server in both directions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack
 

@@ -1,8 +1,6 @@
 """Redis Sentinel watches nodes: it finds replicas, promotes one when their primary dies, and later reattaches the old
 primary."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 

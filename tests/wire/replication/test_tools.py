@@ -1,7 +1,5 @@
 """Standard tools against our replication: ``redis-cli --rdb``, ``--functions-rdb`` and ``--replica``."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

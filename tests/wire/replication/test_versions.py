@@ -1,7 +1,5 @@
 """What came after Redis 7.0 in the data: replicas of redis-server 8.2 and Valkey 9.1, and those two as replicas."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 import pytest

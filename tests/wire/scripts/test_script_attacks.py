@@ -1,7 +1,5 @@
 """Malicious scripts: the node stays responsive, its memory is bounded, and later scripts are unaffected."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from itertools import product

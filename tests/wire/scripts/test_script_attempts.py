@@ -1,7 +1,5 @@
 """A script across shards that ends its node is run twice at most."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from hashlib import sha1

@@ -1,7 +1,5 @@
 """Scripts that are in use: published packages that bring Lua with them, unchanged, against a node."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Scripts on a real node: timeouts, cluster mode and persistent functions."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

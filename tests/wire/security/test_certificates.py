@@ -1,7 +1,5 @@
 """A node tries its certificate as its peers would, and tells when it expires."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from datetime import UTC, datetime, timedelta

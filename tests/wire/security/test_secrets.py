@@ -1,7 +1,5 @@
 """Where a node keeps secrets, and who can read them."""
 
-from __future__ import annotations
-
 import stat
 
 import pytest

@@ -1,7 +1,5 @@
 """Replication inside TLS, between nodes and with a real redis-server at either end."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

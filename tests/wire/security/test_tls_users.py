@@ -1,7 +1,5 @@
 """``tls-auth-clients-user``: a client certificate names the ACL user."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Users of a running node: in the configuration, in a file of their own, and when their connections end."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable
 from pathlib import Path

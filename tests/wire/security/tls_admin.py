@@ -1,7 +1,5 @@
 """Runs shardkv-admin with TLS."""
 
-from __future__ import annotations
-
 from tests.support.certificates import Authority
 from tests.support.forks import run_admin
 

@@ -1,7 +1,5 @@
 """An application that lives for a whole run keeps its connections, and still no test sees another's state."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os

@@ -1,7 +1,5 @@
 """The pytest plugin as its users have it: in a pytest run of its own, with nothing imported."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``shardkv.Server`` and ``shardkv.Cluster``: real nodes that start quickly, with fault injection."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -4,8 +4,6 @@ A group of slots changes owner atomically, so no crash leaves it half moved. An 
 group, which the nodes finish themselves. The next run waits for it and continues with the rest.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from math import inf

@@ -5,8 +5,6 @@ the target, the source and the other primaries are told the new owner. The slot 
 leaves an open slot, which ``fix`` finishes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from shardkv.errors import ReplyError

@@ -4,8 +4,6 @@ Such keys are arriving by a migration, are left from a lost slot, or came from a
 reasons. Scans and key counts leave them out, and the machine records their slots as strays.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from itertools import filterfalse
 

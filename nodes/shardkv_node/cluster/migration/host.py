@@ -1,7 +1,5 @@
 """What slot migration needs from the cluster node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Protocol
 

@@ -3,8 +3,6 @@
 Such keys are not served, but scans and key counts would include them. So the slots are hidden until they are empty.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from itertools import chain
 

@@ -1,7 +1,5 @@
 """Connects the machine for transactions across shards to the proxy's connections and to the reactor."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Final

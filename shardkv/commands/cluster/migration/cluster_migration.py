@@ -1,7 +1,5 @@
 """CLUSTER MIGRATION and TRIMSLOTS: Redis's commands for the atomic slot migrations of ``migrateslots.py``."""
 
-from __future__ import annotations
-
 from ....cluster.migration.tasks import MigrationTask, source_of
 from ....cluster.topology.nodes import ranges_of, slots_of
 from ....declaration.flags import Flags

@@ -1,7 +1,5 @@
 """INFO clients, from running totals and the few clients that they do not cover."""
 
-from __future__ import annotations
-
 from ....state.context import Context
 from ....state.world import Facts
 from .fields import Fields

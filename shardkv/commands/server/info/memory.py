@@ -4,8 +4,6 @@
 figures add to it what the pages of the process's heap hold beyond their blocks.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final
 
 from ....resp.info_text import human

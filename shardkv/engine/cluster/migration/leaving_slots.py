@@ -4,8 +4,6 @@ Deleting a key that has moved notifies its watchers and caches. A key that does 
 created on the other node as soon as its slot is migrating.
 """
 
-from __future__ import annotations
-
 from ....cluster.topology.nodes import bitmap_of
 from ....cluster.topology.view import ClusterView
 from ....keyspace.slots import key_slot

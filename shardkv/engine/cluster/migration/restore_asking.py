@@ -1,7 +1,5 @@
 """Decodes values for the fast path's handler of RESTORE-ASKING, which MIGRATE sends to a node that imports a slot."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 

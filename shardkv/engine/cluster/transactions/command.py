@@ -1,7 +1,5 @@
 """The internal commands of transactions across shards: ``_TXN`` carries their messages, ``_FREEZE`` is for backups."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from ....declaration.flags import Flags

@@ -1,7 +1,5 @@
 """A transaction that only locks all shards, so that their snapshots can begin at one moment."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from .coordinator import Transaction

@@ -4,8 +4,6 @@ A new interpreter takes about 15 ms and a megabyte, so scripts queue for the exi
 It never shrinks: an interpreter is full of reference cycles, and a node runs no full garbage collection.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Final
 

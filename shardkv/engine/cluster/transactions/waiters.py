@@ -4,8 +4,6 @@ Such a client waits in the same queue as the node's own blocked clients. When it
 its command again as a transaction. Meanwhile the key is reserved for it, so clients are served in order of arrival.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Final

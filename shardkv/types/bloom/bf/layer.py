@@ -1,7 +1,5 @@
 """The size of one sub-filter of a Bloom filter, and its bits."""
 
-from __future__ import annotations
-
 from math import ceil, log
 from typing import Final, Self
 

@@ -1,7 +1,5 @@
 """The inner loops of Bloom filters; ``kernels.pyx`` has the compiled versions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """A scalable Bloom filter: layers of growing capacity, each with half the error rate of the one before."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from struct import Struct
 from typing import TYPE_CHECKING, Final, Self

@@ -1,7 +1,5 @@
 """The inner loops of count-min sketches; ``kernels.pyx`` has the compiled versions."""
 
-from __future__ import annotations
-
 from array import array
 
 from ....resp.numbers import INT64_MAX, INT64_MIN

@@ -1,7 +1,5 @@
 """A count-min sketch: rows of counters, of which an item has one in each row."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 

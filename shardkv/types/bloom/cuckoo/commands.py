@@ -1,7 +1,5 @@
 """The CF commands."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final
 

@@ -3,8 +3,6 @@
 A table has a power of two of buckets, each of ``size`` slots. A slot is one byte: a fingerprint, or 0 if it is free.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """A cuckoo filter: tables of one-byte fingerprints, from which items can be deleted again."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from struct import Struct
 from typing import TYPE_CHECKING, Final, Self

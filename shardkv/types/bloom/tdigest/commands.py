@@ -1,7 +1,5 @@
 """The TDIGEST commands."""
 
-from __future__ import annotations
-
 from math import ceil, floor, inf, isfinite, nan
 from typing import Final
 

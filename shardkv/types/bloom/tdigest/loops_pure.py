@@ -5,8 +5,6 @@ distribution as piecewise linear between the centres of the centroids; a centroi
 and is not spread out. The order of the floating-point operations gives Redis's results to the last bit.
 """
 
-from __future__ import annotations
-
 from array import array
 from math import isfinite, log, pi
 from typing import Final

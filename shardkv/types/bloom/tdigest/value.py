@@ -1,7 +1,5 @@
 """A merging t-digest (Dunning and Ertl): sorted centroids, followed by a buffer of values that are not merged yet."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Iterable, Iterator
 from math import ceil, floor, fsum, isclose, isfinite, nan

@@ -1,7 +1,5 @@
 """The TOPK commands."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ....declaration.grammar import block, double, flag, integer, maybe

@@ -1,7 +1,5 @@
 """The inner loops of Top-K sketches; ``kernels.pyx`` has the compiled versions."""
 
-from __future__ import annotations
-
 from array import array
 from math import log, log1p
 from typing import Final, Protocol

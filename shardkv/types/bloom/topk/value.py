@@ -4,8 +4,6 @@ Decay is random. The numbers come from a counter that is saved with the sketch, 
 replicas and a replayed AOF reach exactly the primary's state.
 """
 
-from __future__ import annotations
-
 from struct import Struct
 from typing import TYPE_CHECKING, Final, Self
 

@@ -1,7 +1,5 @@
 """The reducer COLLECT: chosen properties of each row of a group, sorted and limited."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Open cursors: pipelines that FT.CURSOR READ continues."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

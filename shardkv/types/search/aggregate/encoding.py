@@ -1,7 +1,5 @@
 """Rows as RESP, in small pieces, so that neither many rows nor a long list in one of them holds up other clients."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from itertools import repeat

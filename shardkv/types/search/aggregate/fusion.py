@@ -1,7 +1,5 @@
 """The first two stages of FT.HYBRID: the best results of both queries, and their fusion into one ranking."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from heapq import nsmallest

@@ -1,7 +1,5 @@
 """The arguments of FT.HYBRID."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from typing import Final

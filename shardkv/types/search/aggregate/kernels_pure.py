@@ -1,7 +1,5 @@
 """The loops of aggregations over columns. ``kernels.pyx`` is the same, compiled."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Iterable, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """An estimate of the memory that a pipeline holds between two reads of its cursor."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from itertools import islice
 from sys import getsizeof

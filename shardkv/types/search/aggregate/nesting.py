@@ -1,8 +1,6 @@
 """Limits how lists within lists grow. Rows share them, so each GROUPBY could double a value at no cost, until
 comparing or sending it takes for ever."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Turns the steps of a request into stages: resolves property names, and loads fields where they are first needed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final

@@ -4,8 +4,6 @@ A shard sends all its rows in one reply, so that a slot that moves while a curso
 incomplete.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from typing import Any, Final

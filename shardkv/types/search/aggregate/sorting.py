@@ -1,7 +1,5 @@
 """SORTBY."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from heapq import merge
 from itertools import islice

@@ -1,7 +1,5 @@
 """What a stage of a pipeline is, and the stages that treat each row by itself: APPLY, FILTER and LIMIT."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress

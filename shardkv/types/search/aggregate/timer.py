@@ -1,7 +1,5 @@
 """The time limit that the stages of a pipeline share."""
 
-from __future__ import annotations
-
 from ..index import Index
 from ..query.options import QueryOptions
 from ..query.running import Deadline

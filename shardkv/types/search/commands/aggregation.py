@@ -1,7 +1,5 @@
 """FT.AGGREGATE, FT.CURSOR and FT.HYBRID."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from shardkv.declaration.grammar import block, flag, integer, maybe, one_of, value

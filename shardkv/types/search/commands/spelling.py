@@ -1,7 +1,5 @@
 """FT.SPELLCHECK and its dictionaries."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from shardkv.cluster.shared.definitions import Kind

@@ -1,7 +1,5 @@
 """FT.SUGADD, FT.SUGGET, FT.SUGDEL and FT.SUGLEN."""
 
-from __future__ import annotations
-
 from math import isnan
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The FILTER of FT.CREATE: which keys enter an index."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import lru_cache
 

@@ -1,7 +1,5 @@
 """Parses an expression into nested closures. No Python source is generated or evaluated."""
 
-from __future__ import annotations
-
 import math
 import re
 from itertools import repeat

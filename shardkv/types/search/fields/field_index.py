@@ -1,7 +1,5 @@
 """What the index of one field does, whatever its type."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """The index of a GEO field."""
 
-from __future__ import annotations
-
 import re
 from typing import Any, Final
 

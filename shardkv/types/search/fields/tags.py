@@ -1,7 +1,5 @@
 """The index of a TAG field."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, Final
 

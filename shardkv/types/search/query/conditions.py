@@ -1,7 +1,5 @@
 """The parts of a query that do not nest: patterns, tag lists, ranges, vector clauses and attributes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import inf, isfinite
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Replaces each word of a query by the union of itself, its synonym groups, its sound and its stem."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """A query tree as FT.EXPLAIN prints it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import repeat
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """An evaluated query: a tree with the documents that each of its parts matches."""
 
-from __future__ import annotations
-
 from array import array
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence

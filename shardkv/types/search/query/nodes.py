@@ -1,7 +1,5 @@
 """The syntax tree of a query."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """The arguments that FT.SEARCH, FT.AGGREGATE and FT.HYBRID have in common."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final
 
 from shardkv.errors import ReplyError

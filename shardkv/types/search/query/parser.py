@@ -1,7 +1,5 @@
 """The grammar of queries. Dialect 1 differs from the later ones mainly in how far its operators reach."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Final

@@ -1,7 +1,5 @@
 """Queries that Redis refuses because of the schema. They are refused here too, so that tests notice them."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from shardkv.errors import ReplyError

@@ -1,7 +1,5 @@
 """What all scorers share: the statistics of the documents, and the sum of scores over an evaluated query."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from array import array
 from collections import Counter

@@ -3,8 +3,6 @@
 Its search takes less time than setting up the general stages, so the plan holds the two that it needs ready.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from ..query.running import Matches

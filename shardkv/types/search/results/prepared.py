@@ -4,8 +4,6 @@ An application sends the same request again and again with another vector, and p
 Nothing that depends on the documents is kept.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple

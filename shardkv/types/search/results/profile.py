@@ -4,8 +4,6 @@ A counter is the number of matches of its part, or of the documents that earlier
 are fewer.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from shardkv.resp.replies import Reply, Simple

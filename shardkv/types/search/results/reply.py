@@ -1,7 +1,5 @@
 """The reply to FT.SEARCH. Each page is encoded as soon as it is loaded, so a large reply is never handled at once."""
 
-from __future__ import annotations
-
 from itertools import compress
 from typing import TYPE_CHECKING, Any, Final
 

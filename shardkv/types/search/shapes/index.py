@@ -1,7 +1,5 @@
 """The index of a GEOSHAPE field."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from itertools import islice

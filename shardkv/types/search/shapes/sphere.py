@@ -3,8 +3,6 @@
 Edges are great circles, so long ones are divided. Longitudes run past 180 degrees where a ring crosses that meridian.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import islice
 from math import atan, ceil, copysign, degrees, radians, sin, tan

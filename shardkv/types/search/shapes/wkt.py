@@ -1,7 +1,5 @@
 """Reads and validates POINT and POLYGON in well-known text."""
 
-from __future__ import annotations
-
 import re
 from itertools import accumulate, groupby, islice, pairwise
 from typing import Final

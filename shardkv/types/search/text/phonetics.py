@@ -1,7 +1,5 @@
 """The primary code of Lawrence Philips's Double Metaphone, as a table of rules."""
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from typing import Final

@@ -1,7 +1,5 @@
 """The inverted index over all TEXT fields of an index."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Iterator
 from itertools import chain

@@ -1,7 +1,5 @@
 """The attributes of a vector query: EF_RUNTIME, EPSILON, HYBRID_POLICY and the like."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import Final, NamedTuple

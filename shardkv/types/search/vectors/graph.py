@@ -1,7 +1,5 @@
 """An HNSW graph (Malkov and Yashunin, 2016) over the first slots of a space. Nodes are never removed."""
 
-from __future__ import annotations
-
 import math
 from typing import Final
 

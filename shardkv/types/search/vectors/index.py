@@ -1,7 +1,5 @@
 """The index of a VECTOR field."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Iterator, Mapping
 from typing import Any, Final

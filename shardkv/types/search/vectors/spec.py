@@ -1,7 +1,5 @@
 """The definition of a VECTOR field: what follows the word VECTOR in FT.CREATE."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 

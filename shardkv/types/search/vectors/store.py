@@ -1,7 +1,5 @@
 """The vectors of a field's documents, and the two ways to search them: a scan, and a walk of the graph."""
 
-from __future__ import annotations
-
 import math
 from array import array
 from collections.abc import Iterator, Sequence
