@@ -108,11 +108,11 @@ def test_hot_keys_are_measured_on_request() -> None:
         client.must("HOTKEYS", "START", "METRICS", 1, "CPU")
         terminal.shows("ops/s")
         terminal.press("h")
-        terminal.shows("HOTKEYS")
+        terminal.shows("answered HOTKEYS START with")
         client.must("HOTKEYS", "STOP")
         terminal.press("h")
         wait_for(lambda: client.must("GET", "much\x1b") and re.search(r" ms  \S+  much\\x1b\n", terminal.screen))
-        assert "HOTKEYS" not in terminal.screen
+        assert "answered" not in terminal.screen
         terminal.press("h")
         wait_for(lambda: "hot keys\n" not in terminal.screen)
         terminal.press("q")
