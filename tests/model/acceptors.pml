@@ -6,7 +6,7 @@
    lease ends first for the leader and then for the node that has promised it.
 
    Meanwhile the voter list changes three times. Each digit of IDS is a set of voters, as bits, and each digit of KINDS
-   says who the acceptors are then. One node makes these changes. The election among competing ones is left out.
+   says who the acceptors are then. One node makes these changes. competing_changes.pml has several.
 
    -DWITHOUT=n removes rule 1 or 2. KINDS that skip SWITCHING break rule 3.
    With -DFORCE=1, an operator may replace the voters without their consent. -DLEASES=1 checks the lease, and

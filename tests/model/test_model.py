@@ -38,11 +38,11 @@ def check_handover(spin, folder, **changes):
     return verify(spin, folder, "handover.pml", bounds | {"RETURNS": 0, "WITHOUT_LEADERS": 0} | changes)
 
 
-def verify(spin, folder, model, bounds):
+def verify(spin, folder, model, bounds, *options):
     for words in (
         [spin, *(f"-D{name}={value}" for name, value in bounds.items()), "-a", Path(__file__).with_name(model)],
         ["cc", "-O2", "-w", "-DSAFETY", "-DNOREDUCE", "-DMEMLIM=8000", "-o", "pan", "pan.c"],
-        ["./pan", "-n", "-w25"],
+        ["./pan", "-n", "-w25", *options],
     ):
         report = subprocess.run(words, cwd=folder, capture_output=True, text=True, check=True).stdout
     return report
@@ -133,3 +133,21 @@ def test_a_change_of_acceptors_needs_each_rule_and_the_consent_of_the_voters(spi
 
 def test_a_voter_must_keep_its_voter_list_for_as_long_as_its_id(spin, tmp_path):
     assert "assertion violated" in check_acceptors(spin, tmp_path, "replacing the only voter", LEASES=1, FORGETS=1)
+
+
+def check_competing(spin, folder, **bounds):
+    """A proposer may wait for ever, which ``-E`` allows."""
+    defaults = {"FIRST": 1, "STEPS": 3, "LEASES": 0, "WITHOUT": 0}
+    return verify(spin, folder, "competing_changes.pml", defaults | bounds, "-E")
+
+
+@pytest.mark.parametrize("leases", [0, 1])
+@pytest.mark.parametrize("bounds", [{}, {"FIRST": 3, "STEPS": 2}, {"FIRST": 7, "STEPS": 2}], ids=str)
+def test_changes_of_voters_may_compete(spin, tmp_path, bounds, leases):
+    assert_holds(check_competing(spin, tmp_path, LEASES=leases, **bounds), bounds)
+
+
+@pytest.mark.parametrize("rule", [1, 2, 3, 4, 5, 6, 7])
+def test_competing_changes_need_each_rule(spin, tmp_path, rule):
+    bounds = {} if rule in (1, 2, 7) else {"FIRST": 3, "STEPS": 2}
+    assert "assertion violated" in check_competing(spin, tmp_path, WITHOUT=rule, LEASES=int(rule == 5), **bounds)
