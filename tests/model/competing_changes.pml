@@ -12,7 +12,7 @@
    -DWITHOUT=n removes one of these rules:
 
    1. A voter refuses a proposer whose list is older than its own.
-   2. A node confirms only the list that it has itself.
+   2. A node adopts the list of the proposer that it answers.
    3. A step changes one voter.
    4. A majority stores the sum of the records that a majority has told.
    5. A step waits until the leases that those nodes have granted under earlier lists have ended.
@@ -77,12 +77,12 @@ end:
 /* Each voter of version v that has not answered yet may do so, until most have. */
 #define ANSWER(i, v, may, effect) \
   :: d_step { !MOST(answered, v) && voters[v] & ~answered & BIT(i) && may(i) -> \
-       list[i] = (list[i] > v -> list[i] : v); answered = answered | BIT(i); effect(i) }
+       list[i] = (list[i] > v || !RULE(2) -> list[i] : v); answered = answered | BIT(i); effect(i) }
 #define ASK(v, may, effect) \
   do ANSWER(0, v, may, effect) ANSWER(1, v, may, effect) ANSWER(2, v, may, effect) :: MOST(answered, v) -> break od; skip
 
 #define MAY_VOTE(i) ((list[i] <= known || !RULE(1)) && (last_vote[i] <= p || !RULE(7)))
-#define CONFIRMS(i) (list[i] <= known || !RULE(2))
+#define CONFIRMS(i) (list[i] <= known)
 #define VOTE(i)     last_vote[i] = p
 #define TELL(i)     sum = sum | record[i]
 #define STORE(i)    record[i] = record[i] | (RULE(4) -> sum : 0)

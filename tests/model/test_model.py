@@ -149,5 +149,5 @@ def test_changes_of_voters_may_compete(spin, tmp_path, bounds, leases):
 
 @pytest.mark.parametrize("rule", [1, 2, 3, 4, 5, 6, 7])
 def test_competing_changes_need_each_rule(spin, tmp_path, rule):
-    bounds = {} if rule in (1, 2, 7) else {"FIRST": 3, "STEPS": 2}
+    bounds = {} if rule in (1, 7) else {"FIRST": 3, "STEPS": 2}
     assert "assertion violated" in check_competing(spin, tmp_path, WITHOUT=rule, LEASES=int(rule == 5), **bounds)
