@@ -51,8 +51,8 @@ class QuorumAcks:
         self._looks = deque([(-inf, 0)])  #: the recent values of ``written``, each with when ``states`` first saw it
         self.recent: SharedField[RecentWrites] = RecentWrites(look_up)
         self._last_look = inf  #: when ``states`` was last called
-        #: ``written`` and ``recent`` as they were when a refusal began. No key changes during a refusal
-        self._in_doubt = (0, RecentWrites(look_up))
+        #: ``recent`` as it was when a refusal began. No key changes during a refusal
+        self._in_doubt = RecentWrites(look_up)
         self.written: SharedField[int] = 0
         self.released: SharedField[int] = 0  #: no reply has exposed writes beyond this offset
 
@@ -99,7 +99,7 @@ class QuorumAcks:
             # These writes may have been acknowledged without a wait, or before this node led its shard.
             self.released = self.written
         if order.refusal and (not self.order.refusal or self.order.copies is None):
-            self._in_doubt = (self.written, self.recent.copy())
+            self._in_doubt = self.recent.copy()
         self.order = order
         self.holds = self.waits and not order.refusal
         self._awaited = [self._copies.setdefault(copy, Acked()) for copy in order.copies or ()]
@@ -151,8 +151,8 @@ class QuorumAcks:
 
     def _release_read(self, keys: list[bytes] | None) -> bool:
         """Whether a read reveals no write that is in doubt. If so, it is recorded as answered."""
-        (written, recent), safe = self._in_doubt, max(self.released, self.safe)
-        offset = recent.last_write(keys, safe) if keys else written
+        recent, safe = self._in_doubt, max(self.released, self.safe)
+        offset = recent.last_write(keys, safe) if keys else recent.last_write_to_any(safe)
         if offset <= safe:
             self.released = max(self.released, offset)
         return offset <= safe

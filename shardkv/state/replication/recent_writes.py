@@ -60,6 +60,15 @@ class RecentWrites:
 
     def last_write(self, keys: list[bytes], safe: int) -> int:
         """An offset at which a copy has the present state of these keys."""
+        self._parse(safe)
+        return max(self.floor, *[self.table[crc32(key) % TABLE_SIZE] for key in keys])
+
+    def last_write_to_any(self, safe: int) -> int:
+        """The same for all keys. It leaves out what changes none, such as the primary's pings."""
+        self._parse(safe)
+        return max(self.floor, *self.table)
+
+    def _parse(self, safe: int) -> None:
         table = self.table
         if not table:
             table.frombytes(bytes(TABLE_SIZE * table.itemsize))
@@ -70,7 +79,6 @@ class RecentWrites:
                 self.floor = offset
             for key in changed or ():
                 table[crc32(key) % TABLE_SIZE] = offset
-        return max(self.floor, *[table[crc32(key) % TABLE_SIZE] for key in keys])
 
 
 def _commands(data: bytes) -> Iterator[list[bytes]]:

@@ -151,6 +151,7 @@ def test_without_a_majority_of_nodes_keys_are_refused_until_there_is_one(world: 
         except ConnectionError:
             return None
 
+    assert answer("CONFIG", "SET", "repl-ping-replica-period", "1") == "OK"  # A ping without an answer is no write.
     size = answer("DBSIZE")  # After this reply no write is in doubt, which would get DBSIZE refused.
     for replica in replicas:
         replica.pause()
@@ -169,7 +170,7 @@ def test_without_a_majority_of_nodes_keys_are_refused_until_there_is_one(world: 
         assert answer("GET", "{b}missing") is None
         for words in ("SET", "{b}name", "ada"), ("EVAL", "return redis.call('DEL', KEYS[1])", "1", "{b}name"):
             assert is_refused(answer(*words))
-        assert answer("CONFIG", "SET", "cluster-allow-reads-when-down", "no") == "OK"
+        assert answer("CONFIG", "SET", "cluster-allow-reads-when-down", "no", "repl-ping-replica-period", "10") == "OK"
     finally:
         for replica in replicas:
             replica.resume()
