@@ -62,7 +62,7 @@ class Usage:
 
     def used(self, slot: int, key: bytes) -> None:
         """Record a use of a key."""
-        raise NotImplementedError
+        raise NotImplementedError  # Each subclass defines it.
 
     def worths(self, stamps: Sequence[int]) -> Sequence[int]:
         """The worth for each stamp. The lowest is evicted first."""

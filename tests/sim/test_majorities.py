@@ -35,8 +35,13 @@ class World(MigratingWorld):
         self.heal()
         self.partition(side, [name for name in self.hosts if name not in side])
 
-    def is_primary(self, name):
-        return self.view(name).me.is_primary
+    def hide_election(self, primary, winner, voter):
+        """Let a replica replace its primary, which is then left alone with a voter that has not heard the result."""
+        self.split(primary)
+        self.until(lambda: self.view(voter).open_votes, 10, f"{voter} votes", 0.0001)
+        self.cut(set(self.hosts) - {primary, voter}, [voter])
+        self.until(lambda: self.view(winner).me.is_primary, 1, f"{winner} wins", 0.0001)
+        self.split(primary, voter)
 
     def write_for(self, seconds):
         """Clients write to each node that serves the key."""
@@ -59,20 +64,12 @@ class World(MigratingWorld):
 
 def a_voter_misses_the_winner_and_joins_the_old_primary(world):
     """n1 and n2 elect n3. Before n1 hears of that, it is left with n0."""
-    world.split("n0")
-    world.until(lambda: world.view("n1").open_votes, 10, "n1 votes", 0.0001)
-    world.cut(set(world.hosts) - {"n0", "n1"}, ["n1"])
-    world.until(lambda: world.is_primary("n3"), 1, "n3 wins", 0.0001)
-    world.split("n0", "n1")
+    world.hide_election(primary="n0", winner="n3", voter="n1")
 
 
 def a_replaced_primary_answers(world):
     """n0 and n2 elect n4. Before n0 hears of that, it is left with n1, which n4 has replaced."""
-    world.split("n1")
-    world.until(lambda: world.view("n0").open_votes, 10, "n0 votes", 0.0001)
-    world.cut(set(world.hosts) - {"n0", "n1"}, ["n0"])
-    world.until(lambda: world.is_primary("n4"), 1, "n4 wins", 0.0001)
-    world.split("n0", "n1")
+    world.hide_election(primary="n1", winner="n4", voter="n0")
 
 
 def all_slots_of_a_primary_move_to_a_new_one(world):
