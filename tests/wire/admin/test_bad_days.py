@@ -219,6 +219,8 @@ def test_one_command_reads_again_after_two_hosts_are_lost(cluster):
 
 def cut_power(cluster):
     """The third host stays down. The first host's disk has lost its last writes, so only the second has them."""
+    for node in cluster.hosts:  # By default a primary syncs each write, and then no power cut can take one away.
+        assert node.ask("CONFIG", "SET", "appendfsync", "everysec") == "OK"
     files = {file: file.stat().st_size for node in cluster.on(1) for file in node.folder.glob("*/*.incr.aof")}
     cluster.write("unsynced")
     kill(cluster.hosts)
