@@ -1,9 +1,7 @@
 """Brings AOFs back to an earlier second, for ``check-aof --truncate-to-timestamp`` and ``restore --at``."""
 
-import fcntl
 import time
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
 from glob import escape
@@ -12,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import click
+from shardkv_node.disk.durable_files import FileLock
 from shardkv_node.disk.history_folders import SUFFIX as HISTORY
 from shardkv_node.disk.replaced_data import FOLDER as REPLACED_DATA
 
@@ -201,18 +200,13 @@ def _no_way_back(manifest: Path, refusal: BeforeTheLog, seconds: int, history: I
 
 def refuse_running(file: Path) -> None:
     """Raise Failure if a node seems to use this AOF: it holds its lock or that of its nodes.conf, or has it open."""
-    in_use, folder = False, file.absolute().parent
+    folder = file.absolute().parent
     # The names of an AOF's files begin like that of its manifest.
     locks = [
         lock for lock in folder.glob("*.manifest.lock") if file.name.startswith(lock.name[: -len("manifest.lock")])
     ]
-    for lock in [*locks, *(folder.parent.glob("*.lock") if file.name.endswith(".manifest") else ())]:
-        with suppress(PermissionError), lock.open("rb") as held:
-            try:
-                fcntl.flock(held, fcntl.LOCK_SH | fcntl.LOCK_NB)
-            except BlockingIOError:
-                in_use = True
-    if in_use or any(map(is_open, files_of(file)[-1:])):
+    locks += folder.parent.glob("*.lock") if file.name.endswith(".manifest") else ()
+    if any(FileLock.is_held(lock.with_suffix("")) for lock in locks) or any(map(is_open, files_of(file)[-1:])):
         raise Unchanged(f"{file} is in use: stop its node first")
 
 
