@@ -25,6 +25,16 @@ def _all_after(start: int) -> Callable[[Sequence[bytes]], Iterable[int]]:
     return lambda words: range(start, len(words))
 
 
+def _request_at(start: int) -> Callable[[Sequence[bytes]], Iterable[int]]:
+    """For a command that asks about a request. If that request's command can have secrets, only its name is shown."""
+
+    def find(words: Sequence[bytes]) -> Iterable[int]:
+        asked = to_text(b"".join(words[start : start + 1]).lower())
+        return range(start + 1, len(words)) if any(name.partition("|")[0] == asked for name in _SECRETS) else ()
+
+    return find
+
+
 def _hello(words: Sequence[bytes]) -> Iterable[int]:
     places = [place for place, word in enumerate(words[2:], 2) if word.lower() == b"auth"]
     return (places[0] + 1, places[0] + 2) if places else ()
@@ -52,6 +62,9 @@ _SECRETS: Final[dict[str, Callable[[Sequence[bytes]], Iterable[int]]]] = {
     "acl|setuser": _all_after(2),
     "acl|deluser": _all_after(2),
     "acl|getuser": _all_after(2),
+    "acl|dryrun": _request_at(3),
+    "command|getkeys": _request_at(2),
+    "command|getkeysandflags": _request_at(2),
     "config|set": _config_set,
     "hello": _hello,
     "migrate": _migrate,

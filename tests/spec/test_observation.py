@@ -109,6 +109,16 @@ def test_the_slow_log_redacts_passwords(kv: EngineClient) -> None:
     assert ["AUTH", "(redacted)"] in seen
 
 
+@pytest.mark.parametrize("question", ["ACL DRYRUN default", "COMMAND GETKEYS", "COMMAND GETKEYSANDFLAGS"])
+def test_the_slow_log_redacts_a_password_in_a_request_that_is_only_asked_about(kv: EngineClient, question: str) -> None:
+    kv("CONFIG", "SET", "slowlog-log-slower-than", 0)
+    kv(*question.split(), "MIGRATE", "host", 1, "key", 0, 1, "AUTH", "secret")
+    kv(*question.split(), "GET", "key")
+    harmless, with_password = (entry[3] for entry in kv("SLOWLOG", "GET", 2))
+    assert harmless == [*question.split(), "GET", "key"]
+    assert with_password == [*question.split(), "MIGRATE", *["(redacted)"] * 7]
+
+
 def test_the_slow_log_has_each_command_of_a_transaction(kv: EngineClient) -> None:
     kv("CONFIG", "SET", "slowlog-log-slower-than", 0)
     kv("MULTI")
