@@ -41,9 +41,11 @@ def can_fork() -> bool:
     return _inherited() == _AT_START
 
 
-def fork(program: str, words: list[str], folder: Path, output: Path, errors: Path, **variables: str) -> Forked:
-    """Start ``shardkv-node`` or ``shardkv-admin``."""
-    surroundings = json.dumps([program, str(folder.absolute()), os.environ | variables, str(errors.absolute())])
+def fork(
+    program: str, words: list[str], folder: Path, output: Path, errors: Path, *, patch: str = "", **variables: str
+) -> Forked:
+    """Start ``shardkv-node`` or ``shardkv-admin``, after the statements in ``patch``."""
+    surroundings = json.dumps([program, str(folder.absolute()), os.environ | variables, str(errors.absolute()), patch])
     with _starting:
         return Forked(_spawner, [surroundings, *words], output)
 

@@ -16,7 +16,7 @@ if sys.platform != "darwin":
 
 def start(words: list[str]) -> int:
     """Runs in the fork. The first word has the program and its surroundings, as JSON."""
-    program, folder, variables, errors = json.loads(words[0])
+    program, folder, variables, errors, patch = json.loads(words[0])
     os.chdir(folder)
     os.environ.clear()
     os.environ.update(variables)
@@ -25,6 +25,7 @@ def start(words: list[str]) -> int:
     if variables.get("PYTHONWARNINGS") == "error":
         warnings.simplefilter("error")
     sys.argv = [program, *words[1:]]
+    exec(patch, {})
     try:
         {"shardkv-admin": admin, "shardkv-node": node}[program].main()
     except SystemExit as leave:

@@ -94,10 +94,15 @@ class Server(ServerProcess):
             words += [f"--{name}", *map(str, values)]
         return words
 
+    @property
+    def _spawned(self) -> list[str]:
+        """The words that start it as a new program."""
+        return self.command_line
+
     def _launch(self) -> subprocess.Popen[bytes] | Forked:
         with self.log_path.open("ab") as log:
             return subprocess.Popen(
-                self.command_line,
+                self._spawned,
                 cwd=self.folder,
                 stdin=subprocess.DEVNULL,
                 stdout=log,
@@ -157,11 +162,23 @@ class Node(Server):
     #: Whether it is forked from a process that has imported everything. Set by ``conftest.py``; benchmarks do not.
     forked = False
     is_foreign = False
+    #: Statements that change the node's code in its process before it starts. Its modules may be imported by then, so
+    #: a name must be replaced in each module that uses it.
+    patch = ""
 
     def _launch(self) -> subprocess.Popen[bytes] | Forked:
         if self.forked and tuple(self.program[:3]) == Node.program and can_fork():
-            return fork("shardkv-node", self.command_line[3:], self.folder, self.log_path, self.log_path)
+            words = self.command_line[3:]
+            return fork("shardkv-node", words, self.folder, self.log_path, self.log_path, patch=self.patch)
         return super()._launch()
+
+    @property
+    def _spawned(self) -> list[str]:
+        words = self.command_line
+        if self.patch:
+            at = words.index("-m")
+            words[at : at + 2] = "-c", f"{self.patch}\nimport shardkv_cli.node; shardkv_cli.node.main()"
+        return words
 
 
 class FileNode(Server):

@@ -6,13 +6,11 @@ Each sync first adds a byte to the file ``syncs``.
 
 import errno
 import os
-import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from shardkv_cli.node import main
 from shardkv_node.disk import sync_thread
 
 from tests.support.processes import Node
@@ -21,8 +19,7 @@ from tests.support.processes import Node
 class StallingNode(Node):
     """A node with ``appendfsync always`` on such a disk."""
 
-    program = (sys.executable, "-c", f"import sys; sys.path[0] = {str(Path(__file__).parents[2])!r}; "
-               f"import {__name__} as node; node.run()")  # fmt: skip
+    patch = f"import sys; sys.path.append({str(Path(__file__).parents[2])!r}); import {__name__} as n; n.patch_disk()"
 
     def __init__(self, **options) -> None:
         super().__init__(**{"save": "", "appendonly": "yes", "appendfsync": "always"} | options)
@@ -42,8 +39,8 @@ class StallingNode(Node):
         return (self.folder / "syncs").stat().st_size if (self.folder / "syncs").exists() else 0
 
 
-def run() -> None:
-    """Patch the disk, and run the node."""
+def patch_disk() -> None:
+    """Runs in the node's process."""
     run_job, write = sync_thread.SyncThread.run, os.write
 
     def run_slowly(thread, job):
@@ -59,4 +56,3 @@ def run() -> None:
         return write(descriptor, data)
 
     sync_thread.is_compiled, sync_thread.SyncThread.run, os.write = lambda *_: False, run_slowly, append
-    main(sys.argv[1:])

@@ -42,7 +42,7 @@ class Site:
             with self.network.inside(side):
                 self._spawners[side] = Spawner("tests.support.preloaded")
             self._stack.callback(self._spawners[side].close)
-        surroundings = json.dumps([program, str(output.parent), os.environ | variables, str(output)])
+        surroundings = json.dumps([program, str(output.parent), os.environ | variables, str(output), ""])
         return Forked(lambda: self._spawners[side], [surroundings, *map(str, words)], output)
 
 

@@ -52,8 +52,7 @@ class Run:
             repl_diskless_sync_delay=0,
         )
         if self.given.without:
-            code = f"{BREAKS[self.given.without]}; import sys, shardkv_cli.node as node; node.main(sys.argv[1:])"
-            node.program = (sys.executable, "-c", code)
+            node.patch = BREAKS[self.given.without]
         return node
 
     def live(self, seed: str, *, is_last: bool) -> None:

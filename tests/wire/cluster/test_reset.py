@@ -3,7 +3,6 @@
 import errno
 import json
 import shutil
-import sys
 from itertools import count
 
 import pytest
@@ -11,7 +10,7 @@ import pytest
 from tests.faults.refusing import FailingNode
 from tests.support.any_cluster import ask, place
 from tests.support.forks import run_admin
-from tests.support.processes import Node, wait_for
+from tests.support.processes import wait_for
 from tests.support.voters import admin, voters_at
 from tests.support.wire import request
 from tests.support.wire_replies import Refusal
@@ -24,9 +23,9 @@ OPTIONS = {"cluster_node_timeout": 2000, "repl_diskless_sync_delay": 0, "cluster
 LIBRARY = "#!lua name=library\nredis.register_function('one', function() return 1 end)"
 #: A node that kills itself before the given number of file operations, counted from the beginning of a reset.
 DYING = """
-import os, runpy, signal, sys
+import os, signal
 from shardkv_node.cluster.reset import NodeReset
-left, perform = [int(sys.argv.pop(1))], NodeReset.perform
+left, perform = [{steps}], NodeReset.perform
 def counted(call):
     def step(*words, **more):
         left[0] -= 1
@@ -38,7 +37,6 @@ def dying(*words):
     os.replace, os.unlink = counted(os.replace), counted(os.unlink)
     return perform(*words)
 NodeReset.perform = dying
-runpy.run_module("shardkv_cli.node", run_name="__main__")
 """
 
 
@@ -131,13 +129,13 @@ def test_a_crash_during_a_reset_leaves_a_member_with_its_users_or_an_empty_node_
         replica.kill()
         shutil.rmtree(replica.folder)
         shutil.copytree(saved, replica.folder)
-        replica.program = (sys.executable, "-c", DYING, str(step))
+        replica.patch = DYING.format(steps=step)
         replica.start()
         try:
             has_ended = ask(replica, "CLUSTER", "RESET", mode) == "OK"
         except ConnectionError:
             has_ended = False
-        replica.program = Node.program
+        replica.patch = ""
         restart(replica)
         outcomes.add((is_alone(replica), keys_of(replica), has_user(replica)))
         assert keys_of(replica) or list(replica.folder.glob("replaced-data/*/*.manifest"))

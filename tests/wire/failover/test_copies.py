@@ -3,7 +3,6 @@
 import json
 import re
 import shutil
-import sys
 from contextlib import suppress
 from functools import partial
 
@@ -35,13 +34,8 @@ REPLICA_CHECK = "machine.why_keep_copy = lambda *_: ''"
 
 
 def restart_without(nodes, *patches):
-    code = ["import runpy", "from shardkv.cluster import machine, message_handling", *patches]
     for node in nodes:
-        node.program = (
-            sys.executable,
-            "-c",
-            "; ".join([*code, "runpy.run_module('shardkv_cli.node', run_name='__main__')"]),
-        )
+        node.patch = "; ".join(["from shardkv.cluster import machine, message_handling", *patches])
         node.restart()
 
 

@@ -4,7 +4,6 @@ The timeouts are so long that only what a test does can end a wait.
 """
 
 import signal
-import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
@@ -28,12 +27,7 @@ WAITING = "Waiting for clients to move before shutting down."
 
 
 #: A node that stays in use for ten minutes after a request.
-PATIENT = (
-    sys.executable,
-    "-c",
-    "import runpy; from shardkv.state.replication import departure; departure.QUIET_MS = 600_000; "
-    "runpy.run_module('shardkv_cli.node', run_name='__main__')",
-)
+PATIENT = "from shardkv.state.replication import departure; departure.QUIET_MS = 600_000"
 
 
 def form(start: Callable[..., list[Node]]) -> list[Node]:
@@ -47,7 +41,7 @@ def patient(cluster_nodes: Callable[..., list[Node]]) -> Callable[..., list[Node
     def start(count: int, **options: object) -> list[Node]:
         nodes = cluster_nodes(count, **options)
         for node in nodes:
-            node.program = PATIENT
+            node.patch = PATIENT
         return [node.restart() for node in nodes]
 
     return start

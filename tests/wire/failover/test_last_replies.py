@@ -4,7 +4,6 @@ The timeouts are so long that only what a test does can end a wait. A large job 
 """
 
 import signal
-import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -22,12 +21,13 @@ pytestmark = [pytest.mark.wire, pytest.mark.extended]
 LARGE = b"j" * 30_000_000
 #: The first slot belongs to the front, and the second to the other shard.
 NEAR, FAR = "{a}jobs", "{b}jobs"
-_PATIENCE = (
-    "from shardkv_node.clients import connections as c, late_closes as l; "
-    "from shardkv_node.cluster import last_messages as m; "
-    "c.LINGER_SECONDS = l._PATIENCE_SECONDS = m.SLOW_ANSWER = 600; "
-)
-_RUN = "import runpy; runpy.run_module('shardkv_cli.node', run_name='__main__')"
+_PATIENCE = """
+from shardkv_node.clients import connections, late_closes
+from shardkv_node.cluster import last_messages
+from shardkv_node.endpoint import pipes, port
+connections.LINGER_SECONDS = pipes.LINGER_SECONDS = port.LINGER_SECONDS = 600
+late_closes._PATIENCE_SECONDS = last_messages.SLOW_ANSWER = 600
+"""
 
 
 class EndpointNode(Node):
@@ -38,10 +38,10 @@ class EndpointNode(Node):
 
 
 class Patient(EndpointNode):
-    program = (sys.executable, "-c", _PATIENCE + _RUN)
+    patch = _PATIENCE
 
 
-class PatientAndPure(EndpointNode):
+class PatientAndPure(Patient):
     program = ("env", "SHARDKV_PURE=1", *Patient.program)
 
 

@@ -200,7 +200,7 @@ def test_a_second_signal_does_not_wait_for_the_last_snapshot(start_node: Start, 
 
 #: A node that gets SIGINT as soon as it has created a snapshot's temporary file.
 INTERRUPTED_AT_CREATION = """
-import os, runpy, signal
+import os, signal
 create = os.open
 def interrupted(path, *rest, **named):
     descriptor = create(path, *rest, **named)
@@ -208,13 +208,12 @@ def interrupted(path, *rest, **named):
         signal.raise_signal(signal.SIGINT)
     return descriptor
 os.open = interrupted
-runpy.run_module("shardkv_cli.node", run_name="__main__")
 """
 
 
 def test_a_second_signal_removes_a_snapshot_that_was_only_just_created():
     node = Node(save="3600 1")
-    node.program = (sys.executable, "-c", INTERRUPTED_AT_CREATION)
+    node.patch = INTERRUPTED_AT_CREATION
     with node:
         node.signal(signal.SIGTERM)
         assert node.process.wait(10) == 1

@@ -4,7 +4,6 @@ Any other request would wake all jobs, so these tests watch the node through a s
 In tests no slow pass makes up for a missed event.
 """
 
-import sys
 import time
 from contextlib import ExitStack
 
@@ -61,18 +60,17 @@ def test_a_growing_aof_is_rewritten(start_node):
 
 
 LOGGING_FSYNCS = """
-import os, runpy
+import os
 from shardkv_node.disk import sync_thread
 sync_thread.is_compiled = lambda *_: False
 for name in ("fsync", "fdatasync"):
     setattr(os, name, lambda fd, real=getattr(os, name): (real(fd), print("an fsync has ended", flush=True))[0])
-runpy.run_module("shardkv_cli.node", None, "__main__")
 """
 
 
 def test_a_write_is_synced_after_a_pause_and_just_after_an_fsync():
     node = Node(appendonly="yes", save="")
-    node.program = (sys.executable, "-c", LOGGING_FSYNCS)
+    node.patch = LOGGING_FSYNCS
     with node, node.client() as client:
         let_jobs_rest()
         for _ in range(3):
@@ -83,7 +81,7 @@ def test_a_write_is_synced_after_a_pause_and_just_after_an_fsync():
 
 def test_the_write_of_a_request_that_blocks_is_synced():
     node = Node(appendonly="yes", save="")
-    node.program = (sys.executable, "-c", LOGGING_FSYNCS)
+    node.patch = LOGGING_FSYNCS
     with node, node.client() as client:
         client.must("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
         client.must("WAITAOF", 1, 0, 0)
