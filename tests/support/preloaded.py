@@ -7,6 +7,8 @@ import warnings
 
 from shardkv_cli import admin, node
 
+list(admin.main.commands.values())  # imports them
+
 # The first call finds the command line from the address of the environment, so it must precede a fork's changes to it.
 if sys.platform != "darwin":
     import setproctitle

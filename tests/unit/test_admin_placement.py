@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from rich.console import Console
 from shardkv_cli.address import Address
-from shardkv_cli.admin import VERBS, main
+from shardkv_cli.admin import main
 from shardkv_cli.advice.examination import examine
 from shardkv_cli.cluster.preflight import Connectivity, obstacles
 from shardkv_cli.commands.members import consequences, primary_for
@@ -124,4 +124,4 @@ def test_status_shows_which_replicas_are_in_sync_in_80_columns():
 
 def test_the_help_has_a_whole_sentence_for_each_subcommand():
     lines = [line.split() for line in CliRunner().invoke(main, ["--help"], terminal_width=78).stdout.splitlines()]
-    assert all([verb.name, *verb.short_help.split()] in lines for verb in VERBS)
+    assert all([verb.name, *verb.short_help.split()] in lines for verb in main.commands.values())
