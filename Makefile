@@ -9,10 +9,12 @@ VENV := .venv
 BIN := $(VENV)/bin
 PIP_INSTALL := PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_ACTION=ignore PIP_NO_INPUT=1 $(BIN)/python -m pip install -qq
 PYTEST := $(BIN)/python -m pytest -q
-# Wire tests mostly wait. Each test module runs on one worker, so that its servers start only once.
-SUITE := HYPOTHESIS_PROFILE=ci $(PYTEST) -n 5 --dist loadfile --no-loadscope-reorder --durations 10 --cpu-times 20
+# Each test module runs on one worker, so that its servers start only once.
+SUITE := env HYPOTHESIS_PROFILE=ci $(PYTEST) --dist loadfile --no-loadscope-reorder --durations 10 --cpu-times 20
 # Short tests come last, so that all workers finish together. The repository's tests are part of check.
-TESTS := $(addprefix tests/,released wire platforms faults compat bench support sim properties types modules unit spec)
+WAITING_TESTS := $(addprefix tests/,pythons released wire platforms faults bench support)
+COMPUTING_TESTS := $(addprefix tests/,sanitizers sim compat properties types modules unit spec)
+EXTENDED := -m "not long and (extended or not sample)"
 SAMPLE := $(shell grep '^tests/' tests/sample.txt)
 QUICK_TESTS := tests/sim/test_serving.py tests/sim/test_voter_rules.py tests/spec \
   $(addprefix tests/properties/test_,fast_path.py fast_path_handlers.py fast_path_quorum.py fast_path_replication.py)
@@ -128,7 +130,7 @@ quick: setup lint types ## about a minute: lint, types, shared fields, the comma
 .PHONY: test
 test: tools ## five minutes: all checks, and a sample of every kind of test
 	@$(MAKE) --no-print-directory -j 3 types repository collected
-	$(SUITE) -m "not long and not extended" $(SAMPLE) $(ARGS)
+	$(SUITE) -n 5 -m "not long and not extended" $(SAMPLE) $(ARGS)
 	SHARDKV_PURE=1 $(PYTEST) -m "not long and not extended" $(PURE_SAMPLE) $(ARGS)
 
 .PHONY: test-all
@@ -136,8 +138,18 @@ test-all: test test-extended ## everything that must pass before a commit lands
 
 .PHONY: test-extended
 test-extended: namespaces servers browser ## all other tests but the long ones, also with other servers, a wheel, the browser and sanitizers
-	$(SUITE) -m "not long and (extended or not sample)" tests/pythons tests/sanitizers $(TESTS) $(ARGS)
-	SHARDKV_PURE=1 $(SUITE) -m "not long and not extended" $(PURE_TESTS) $(ARGS)
+	@$(MAKE) --no-print-directory -j 2 waiting-tests computing-tests
+
+# These tests mostly wait for servers. More workers would slow the servers, and make every test poll for longer.
+.PHONY: waiting-tests
+waiting-tests:
+	$(SUITE) -n 3 $(EXTENDED) $(WAITING_TESTS) $(ARGS)
+	SHARDKV_PURE=1 $(SUITE) -n 3 -m "not long and not extended" $(PURE_TESTS) $(ARGS)
+
+# These use the CPU time that the others leave.
+.PHONY: computing-tests
+computing-tests:
+	nice -n 10 $(SUITE) -n 2 $(EXTENDED) $(COMPUTING_TESTS) $(ARGS)
 
 .PHONY: sanitize
 sanitize: tools ## command tests, property tests, fuzzing and a node under load with ASan and UBSan (half an hour)
