@@ -52,7 +52,7 @@ def open_page(browser, node):
 
 def test_a_primary_that_refuses_writes_says_why_at_the_top(browser, shard):
     open_page(browser, shard[0])
-    assert "so a failover loses none" in browser.text("#losses")
+    browser.wait_for(lambda page: "so a failover loses none" in page.text("#losses"))
     with shard[0].client() as client:
         client.must("CONFIG", "SET", "min-replicas-to-write", 3)
     browser.wait_for(lambda page: "fewer in-sync replicas than min-replicas-to-write" in page.text("#not-ready"))

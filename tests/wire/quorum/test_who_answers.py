@@ -114,6 +114,7 @@ def test_a_replica_is_not_in_sync_before_it_has_an_aof_and_stops_meanwhile(clust
 
 def test_a_restarted_primary_says_whom_it_waits_for_and_stops_meanwhile(cluster):
     primary = cluster.primary()
+    assert primary.ask("CONFIG", "SET", "appendfsync", "everysec") == "OK"  # With a whole AOF it would stop waiting.
     for host in cluster.hosts:
         host.pause()
     for host in cluster.hosts:
