@@ -86,7 +86,8 @@ def test_the_log_warns_of_a_data_plane_that_is_not_compiled(site: Path, start_no
 def test_an_extension_that_cannot_be_loaded_stops_the_start_with_its_name(site: Path, name: str) -> None:
     [extension] = site.glob("shardkv/values/order.*.so")
     extension.write_text("not a library")
-    words = [Path(sys.executable).with_name(name), "--port", str(free_port())]
+    arguments = {"shardkv-node": ["--port", str(free_port())], "shardkv-admin": ["check-rdb", "dump.rdb"]}
+    words = [Path(sys.executable).with_name(name), *arguments[name]]
     done = subprocess.run(words, cwd=site, capture_output=True, text=True, check=False)
     assert done.returncode == 1
     [line] = done.stderr.splitlines()
