@@ -128,7 +128,7 @@ quick: setup lint types ## about a minute: lint, types, shared fields, the comma
 	$(PYTEST) -n 2 -m "not long and not extended" $(QUICK_TESTS) $(ARGS)
 
 .PHONY: test
-test: tools ## five minutes: all checks, and a sample of every kind of test
+test: tools ## all checks, and a sample of every kind of test (minutes)
 	@$(MAKE) --no-print-directory -j 3 types repository collected
 	$(SUITE) -n 5 -m "not long and not extended" $(SAMPLE) $(ARGS)
 	SHARDKV_PURE=1 $(PYTEST) -m "not long and not extended" $(PURE_SAMPLE) $(ARGS)
