@@ -41,13 +41,17 @@ def can_fork() -> bool:
     return _inherited() == _AT_START
 
 
+def surroundings(program: str, folder: Path, errors: Path, variables: dict[str, str], patch: str = "") -> str:
+    """The first word of a fork's arguments, as ``preloaded.py`` reads it."""
+    return json.dumps([program, str(folder.absolute()), os.environ | variables, str(errors.absolute()), patch])
+
+
 def fork(
     program: str, words: list[str], folder: Path, output: Path, errors: Path, *, patch: str = "", **variables: str
 ) -> Forked:
     """Start ``shardkv-node`` or ``shardkv-admin``, after the statements in ``patch``."""
-    surroundings = json.dumps([program, str(folder.absolute()), os.environ | variables, str(errors.absolute()), patch])
     with _starting:
-        return Forked(_spawner, [surroundings, *words], output)
+        return Forked(_spawner, [surroundings(program, folder, errors, variables, patch), *words], output)
 
 
 def run_admin(

@@ -1,7 +1,5 @@
 """The hosts of one cluster. Each is a network namespace with some nodes, which are forked from one process there."""
 
-import json
-import os
 import resource
 import shutil
 import signal
@@ -16,6 +14,7 @@ from shardkv_cli.spawner import Spawner
 from shardkv_testing.process import Forked
 
 from tests.support.certificates import Authority
+from tests.support.forks import surroundings
 from tests.support.namespaces import Network
 from tests.support.processes import shows_crash, wait_for
 from tests.support.wire import Client
@@ -42,8 +41,8 @@ class Site:
             with self.network.inside(side):
                 self._spawners[side] = Spawner("tests.support.preloaded")
             self._stack.callback(self._spawners[side].close)
-        surroundings = json.dumps([program, str(output.parent), os.environ | variables, str(output), ""])
-        return Forked(lambda: self._spawners[side], [surroundings, *map(str, words)], output)
+        first = surroundings(program, output.parent, output, variables)
+        return Forked(lambda: self._spawners[side], [first, *map(str, words)], output)
 
 
 @contextmanager
