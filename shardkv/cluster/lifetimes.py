@@ -6,12 +6,13 @@ events is a field of ``Core`` itself.
 
 from dataclasses import dataclass, field
 
+from .bus.messages import VotersRequest
 from .clients.replica_lag import ReplicaLag
 from .failover.replica_staleness import ReplicaStaleness
 from .failover.state import Tail, Votes, Watch
 from .quorum.state import Backing, Leadership, Selection, Standbys
 from .state import Partners
-from .voters.state import Change, Leases
+from .voters.state import Change, Following, Leases
 
 
 @dataclass(slots=True)
@@ -55,5 +56,8 @@ class AsId:
 
     votes: Votes = field(default_factory=Votes)
     change: Change | None = None
+    unconfirmed: tuple[int, VotersRequest] | None = None
+    """The link and the request of a proposer that waits for this node to confirm the present voter list."""
+    following: Following = field(default_factory=Following)
     may_lack_records: bool = False
     """A stranger has named this node as a voter, and only its handshakes can still explain that (``identity.py``)."""

@@ -112,7 +112,8 @@ from .settings import Settings
 from .timing import RECHECK, SLOWEST_PROGRESS
 from .topology.nodes import NOADDR, NOFAILOVER, PFAIL, NodeId
 from .topology.view import ClusterView
-from .voters.changes import change_voters, switch_acceptors
+from .voters.changes import change_voters, confirm_list, switch_acceptors
+from .voters.following import follow_primaries, is_about_to_leave
 from .voters.leases import renew_lease_now
 
 if TYPE_CHECKING:
@@ -175,6 +176,7 @@ class ClusterMachine:
             core.bus.search.due,
             core.as_primary.leadership.due,
             core.as_primary.leases.due,
+            core.as_id.following.due,
         )
         if core.as_id.change is not None:
             due = min(due, core.as_id.change.due)
@@ -249,6 +251,11 @@ class ClusterMachine:
     def why_no_quorum(self) -> NoQuorum | None:
         """Why this node should have ``durability local``, unless it was given another (``agreement.py``)."""
         return why_no_quorum(self._core)
+
+    @property
+    def is_leaving_voters(self) -> bool:
+        """Whether this node has lost its slots, and is about to lose its vote too (``following.py``)."""
+        return is_about_to_leave(self._core)
 
     @property
     def may_be_forced(self) -> bool:
@@ -409,6 +416,8 @@ class ClusterMachine:
         self.advances, self._advanced_at = self.advances + 1, core.now
         if core.as_id.change is not None:
             change_voters(core)
+        if core.as_id.unconfirmed is not None:
+            confirm_list(core)
         if core.view.me.is_replica:
             ask_offset(core)
             adopt(core)
@@ -420,6 +429,7 @@ class ClusterMachine:
         tend_succession(core, before)
         tend_strays(core, before)
         tend_readable_slots(core)
+        follow_primaries(core)
         self._deadline, self.is_at_rest = self._next_deadline(), is_at_rest(core)
         return self._effects(before, starting)
 

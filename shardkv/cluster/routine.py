@@ -103,6 +103,7 @@ def is_at_rest(core: Core) -> bool:
         or core.election.candidacy is not None
         or (view.me.is_primary and not core.was_confirmed)
         or core.as_id.change is not None
+        or core.as_id.unconfirmed is not None
         or core.succession.taking
         or core.fence.secured is not core.fence.state
         or core.fence.offered

@@ -8,7 +8,7 @@ The list also has the primary's slot states. Replies are held by the node's own 
 
 from collections import deque
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from shardkv_testing.simulation.hosts import Host
@@ -18,6 +18,7 @@ from shardkv.cluster.effects import AwaitCopies, Effect, Fetch, Follow
 from shardkv.cluster.events import Event, Inherited, Progress, Tick
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.migration.slot_state import SlotState
+from shardkv.cluster.quorum import agreement
 from shardkv.cluster.quorum.in_sync import Copy, InSync
 from shardkv.cluster.topology.nodes import FAILING, SLOTS
 from shardkv.commands import TABLE
@@ -109,10 +110,14 @@ class Data:
 class DurableWorld(Cluster):
     """``Cluster`` with clients. Keys are numbers, and key n is in slot n."""
 
-    def __init__(self, count: int, seed: int, *, syncs: bool, skews: bool = True, **settings: Any) -> None:
+    def __init__(
+        self, count: int, seed: int, *, syncs: bool, skews: bool = True, derives: bool = False, **settings: Any
+    ) -> None:
         """``syncs``: nodes log with appendfsync always, so that a restart finds all. Else it finds what was there at
-        any time before, and of each set one copy is left alive (``expendable``). ``skews``: clocks differ by hours."""
-        self.skews = skews
+        any time before, and of each set one copy is left alive (``expendable``). ``skews``: clocks differ by hours.
+        With ``derives``, the nodes were given no durability. They begin with that of their files, and derive it
+        whenever they report their progress."""
+        self.skews, self.derives = skews, derives
         self.stores: dict[str, Data] = {}
         self.operations: list[Operation] = []
         self.latest: dict[int, tuple[float, tuple[int, str]]] = {}
@@ -145,6 +150,8 @@ class DurableWorld(Cluster):
         store.earlier_copies, store.whole_disk = earlier_copies, store.disk if earlier_copies else None
         store.state, store.loaded, store.backlog_from = None, len(store.log), len(store.log)
         store.find_state()
+        if self.derives:
+            host.settings = replace(host.settings, quorum=agreement.had_quorum(host.disk))
         super()._boot(host)
         if host.disk.me.is_replica:
             self._handle(host, Inherited(store.state))
@@ -372,6 +379,8 @@ class DurableWorld(Cluster):
 
     def _report_progress(self, host: Host) -> None:
         self._handle(host, self.measure_progress(host, is_transferring=self._is_transferring(host)))
+        if self.derives and (has_quorum := host.machine.why_no_quorum is None) != host.settings.quorum:
+            self.reconfigure(host.name, quorum=has_quorum)
 
     def measure_progress(self, host: Host, *, is_transferring: bool) -> Progress:
         store = self.stores[host.name]

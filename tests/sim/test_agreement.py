@@ -16,26 +16,15 @@ from tests.sim.voter_world import Violation, give_voters
 
 
 class DerivingWorld(DurableWorld):
-    """Its nodes begin with the durability of their files, and derive it whenever they report their progress."""
-
-    def _boot(self, host):
-        host.settings = replace(host.settings, quorum=agreement.had_quorum(host.disk))
-        super()._boot(host)
-
-    def _report_progress(self, host):
-        super()._report_progress(host)
-        if (has_quorum := host.machine.why_no_quorum is None) != host.settings.quorum:
-            self.reconfigure(host.name, quorum=has_quorum)
-
     def causes(self):
         reasons = (self.machine(name).why_no_quorum for name in self.up())
         return {reason and reason.cause for reason in reasons}
 
 
 def formed(seed, wish=Wish.QUORUM):
-    world = DerivingWorld(3, seed, syncs=True, node_timeout=NODE_TIMEOUT, wish=wish)
-    world.form_shards(1, 2)
+    world = DerivingWorld(3, seed, syncs=True, derives=True, node_timeout=NODE_TIMEOUT, wish=wish)
     assert world.causes() == {Cause.NO_VOTERS}
+    world.form_shards(1, 2)
     give_voters(world, *NODES)
     world.wait(1)
     return world

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.sim import mutations
-from tests.sim.lives.life import Life
+from tests.sim.lives.life import Life, setup_of
 from tests.sim.lives.small_life import SmallLife
 from tests.sim.lives.world import Violation
 
@@ -11,7 +11,7 @@ from tests.sim.lives.world import Violation
 @pytest.mark.parametrize("number", range(6))
 def test_a_random_life_keeps_every_guarantee(seed, number):
     print(f'To replay it: make lives ARGS="--seed {seed + number} --replay"')
-    Life(seed + number).live()
+    Life(seed + number, setup_of(seed + number)).live()
 
 
 @pytest.mark.parametrize("mutation", [mutations.answer_too_early, mutations.change_the_set_alone])
@@ -97,4 +97,4 @@ def test_the_only_voter_takes_no_write_on_an_older_disk_while_its_replicas_ignor
 @pytest.mark.parametrize("number", range(6))
 def test_a_small_life_keeps_every_guarantee(seed, number):
     print(f'To replay it: make lives ARGS="--seed {seed + number} --small --replay"')
-    SmallLife(seed + number).live()
+    SmallLife(seed + number, setup_of(seed + number)).live()

@@ -2,10 +2,8 @@
 
 from collections.abc import Iterator, Sequence
 
-from shardkv.cluster.quorum.agreement import Cause
 from shardkv.persist.losses import ON_DISK, WITH_QUORUM, Persistence, without_quorum
 
-from ..shell_commands import admin_command
 from ..survey.reports import AnsweringNode, Survey
 
 
@@ -16,7 +14,7 @@ def what_can_be_lost(seen: Survey) -> Iterator[str]:
         return
     yield _in_crash(primaries)
     if local := [node for node in primaries if not node.quorum]:
-        yield _without_quorum(seen, local[0])
+        yield _without_quorum(local[0])
     elif any(len(shard) > 1 for shard in seen.live_shards()):
         yield WITH_QUORUM
     if not local and not all(node.min_replicas for node in primaries):
@@ -30,10 +28,7 @@ def _in_crash(primaries: Sequence[AnsweringNode]) -> str:
     return next(ON_DISK[way] for way in reversed(Persistence) if way in ways)
 
 
-def _without_quorum(seen: Survey, primary: AnsweringNode) -> str:
+def _without_quorum(primary: AnsweringNode) -> str:
     if primary.no_quorum is None:
         return without_quorum(f"{primary.address} does not wait for its replicas")
-    sentence = without_quorum(primary.no_quorum.text)
-    if primary.no_quorum.cause is Cause.NO_VOTERS and primary.persistence is Persistence.ALWAYS:
-        return f"{sentence} It is the default once you have run {admin_command('voters', seen.asked, '--auto')}"
-    return sentence
+    return without_quorum(primary.no_quorum.text)

@@ -80,7 +80,7 @@ async def apply(design: ClusterPlan, access: Access, wait: float, progress: Prog
     """
     try:
         await form(design, access, wait, progress)
-        if design.voters:
+        if len(design.members) > 1:
             await poll_members("Nodes that know their durability", design.members, access, wait, progress, has_derived)
         await poll_members("Replicas in sync", design.replicas, access, wait, progress, copies)
     except Failure as failure:
@@ -108,7 +108,7 @@ async def undo(design: ClusterPlan, access: Access) -> bool:
 
 
 async def has_derived(client: Client) -> str | None:
-    """A node of a cluster with voters has ``durability quorum``, or a lasting reason for not having it."""
+    """A node has ``durability quorum``, or a lasting reason for not having it."""
     no_quorum = no_quorum_in(parse_info(await client.text("INFO", "replication")))
     is_waiting = no_quorum is not None and no_quorum.cause in (Cause.NO_VOTERS, Cause.WAITING)
     return f"lacks durability quorum, because {no_quorum.text}" if no_quorum and is_waiting else None

@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from shardkv.cluster.topology import nodesconf
 from shardkv.cluster.topology.nodes import MASTER, MIGRATE_TO, MYSELF, SLAVE, Node, NodeId, bitmap_of_range
 from shardkv.cluster.topology.view import ClusterView
+from shardkv.cluster.voters.primaries import primaries_as_voters
 from shardkv.cluster.voters.records import NO_LIST, VOTERS, VoterList
 
 from ..address import Address
@@ -50,9 +51,9 @@ def newborn_files(places: Sequence[Place], shards: int, spares: int = 0) -> list
         nodes[head] = replace(nodes[head], flags=flags, slots=slots, config_epoch=primary.epoch)
         for replica in primary.replicas:
             nodes[replica.id] = replace(nodes[replica.id], flags=SLAVE, primary=head, shard_id=head)
-    voters = (
-        VoterList(shards, 1, tuple(sorted(voter.id for voter in design.voters)), VOTERS) if design.voters else NO_LIST
-    )
+    chosen = tuple(sorted(voter.id for voter in design.voters))
+    ids = chosen or primaries_as_voters(ClusterView(places[0].id, nodes))
+    voters = VoterList(shards, 1, ids, VOTERS, follows=not chosen) if len(places) > 1 else NO_LIST
     return [
         nodesconf.dump(
             ClusterView(

@@ -153,8 +153,9 @@ async def read_linked(client: Client) -> set[str]:
 
 
 async def read_voters(client: Client) -> frozenset[str]:
-    """The ids on a node's voter list. Redis has none."""
-    if "cluster_voters:" not in await client.text("CLUSTER", "INFO"):
+    """The ids of the voters that an operator has chosen. There are none if the primaries vote, as in Redis."""
+    info = parse_info(await client.text("CLUSTER", "INFO"))
+    if "cluster_voters" not in info or info.get("cluster_voters_follow_primaries") == "1":
         return frozenset()
     reply = await client.ask("CLUSTER", "VOTERS")
     return (

@@ -52,7 +52,7 @@ from ..orders import (
     TakeSlots,
     WithdrawSlots,
 )
-from ..topology.nodes import ALL_SLOTS, HANDSHAKE, Node, NodeId, bitmap_of_range, ranges_of
+from ..topology.nodes import ALL_SLOTS, FAILING, HANDSHAKE, Node, NodeId, bitmap_of_range, ranges_of
 from ..topology.view import ClusterView
 from ..voters.changes import abandon_change, set_voters
 from ..voters.records import NO_LIST
@@ -100,7 +100,7 @@ def _forget(core: Core, order: ForgetNode) -> Reply:
         raise ReplyError("ERR I tried hard but I can't forget myself...")
     if node == core.view.me.primary:
         raise ReplyError("ERR Can't forget my master!")
-    if node in core.view.voter_list.ids:
+    if core.view.voter_list.is_chosen and node in core.view.voter_list.ids:
         raise ReplyError("ERR Can't forget a voter. Remove it with CLUSTER SETVOTERS first")
     ban(core, node, core.settings.forget_ttl)
     return OK
@@ -176,6 +176,7 @@ def _add_slots(core: Core, order: AddSlots) -> Reply:
         raise ReplyError("ERR A replica cannot own slots. Assign them to a master.")
     view = core.view.assign(core.view.myself, slots)
     core.set_view(view.but(importing={slot: node for slot, node in view.importing.items() if not slots >> slot & 1}))
+    core.as_id.following.allow_force()
     if view.voter_list.ids:  # Most nodes do not ping this one.
         announce_soon(core)
     return OK
@@ -183,6 +184,7 @@ def _add_slots(core: Core, order: AddSlots) -> Reply:
 
 def _del_slots(core: Core, order: DelSlots) -> Reply:
     core.set_view(core.view.unassign(_collect(core, order.ranges, adding=False)))
+    core.as_id.following.allow_force()
     return OK
 
 
@@ -241,6 +243,8 @@ def _set_slot_node(core: Core, order: SetSlotNode) -> Reply:
         raise ReplyError(
             f"ERR Can't assign hashslot {slot} to a different node while I still hold keys for this hash slot."
         )
+    if had is None or view.nodes[had].flags & FAILING:
+        core.as_id.following.allow_force()
     if not order.keys:
         view = view.but(migrating=_less(view.migrating, slot))
     if owner.id == view.myself:

@@ -97,6 +97,7 @@ def info_text(
     if view.voter_list.ids:
         rows += [("cluster_voters", len(view.voter_list.ids)), ("cluster_voters_ok", len(view.reachable_voters()))]
         rows.append(("cluster_voters_record_sets", int(view.voter_list.acceptors == VOTERS)))
+        rows.append(("cluster_voters_follow_primaries", int(view.voter_list.follows)))
     if is_away(view):
         rows.append(("cluster_records_kept", 1))
     if view.overdue:

@@ -378,6 +378,8 @@ class VotersAck:
     """In a confirmation, the sender's record of each shard."""
     has_stored: bool = False
     """The records of the request are on the sender's disk."""
+    backed: tuple[str, ...] | None = None
+    """In a confirmation, the nodes to which the sender has granted a lease that still runs."""
 
 
 @dataclass(frozen=True, slots=True)

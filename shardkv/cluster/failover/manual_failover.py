@@ -57,6 +57,7 @@ def fail_over(core: Core, order: Failover) -> Reply:
     if order.takeover:
         core.log("notice", "Taking over the master (user request).")
         drop_lost_voters(core)
+        core.as_id.following.allow_force()
         bump_without_consensus(core)
         epoch = core.view.me.config_epoch or core.view.current_epoch
         reset_manual_failover(core)

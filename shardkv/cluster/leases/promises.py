@@ -53,6 +53,10 @@ class Promises:
         )
         self._by_shard[shard] = Promise(node, epoch, *end)
 
+    def backed_nodes(self, now: float) -> list[NodeId]:
+        """Return the nodes whose promises have not run out."""
+        return [each.node for each in self._by_shard.values() if now < each.until]
+
     def longest_ms(self, now: float) -> int:
         """Return the length of the longest lease that has not ended."""
         return ceil(1000 * max((each.seconds for each in self._by_shard.values() if now < each.until), default=0))

@@ -218,9 +218,10 @@ def is_banned(core: Core, node: NodeId) -> bool:
 
 
 def apply_forgotten(core: Core, pairs: tuple[tuple[NodeId, float], ...]) -> None:
-    """Forget the nodes that a peer has forgotten, except this node, its primary and the voters. The longest ban counts
-    for all nodes, so that none lets a node in which another would make it forget again."""
-    kept = (core.view.myself, core.view.me.primary, *core.view.voter_list.ids)
+    """Forget the nodes that a peer has forgotten, except this node, its primary and chosen voters. The longest ban
+    counts for all nodes, so that none lets a node in which another would make it forget again."""
+    voters = core.view.voter_list
+    kept = (core.view.myself, core.view.me.primary, *(voters.ids if voters.is_chosen else ()))
     for node, seconds in pairs:
         if node in kept or not valid_id(node) or not 0 < seconds <= LONGEST_BAN:
             continue
@@ -235,6 +236,8 @@ def ban(core: Core, node: NodeId, seconds: float) -> None:
     """Remove a node, and ignore gossip about it for so long."""
     core.bus.forgotten[node] = core.now + seconds
     core.remove_nodes([node])
+    if node in core.view.voter_list.ids:
+        core.as_id.following.allow_force()
 
 
 def lift_ban(core: Core, node: NodeId) -> None:

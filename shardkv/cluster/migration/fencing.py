@@ -6,8 +6,8 @@ connected replicas have the state, the primary names its offset in ``Header.fenc
 has seen this header refuses a candidate with a smaller offset, unless the failover is forced. It keeps that
 offset only in memory, so after its restart it must hear the primary again.
 
-Without a voter list the voters are the primaries with slots. Other handovers change that set, even unseen by this node,
-so a majority of it is not enough. While a replica lacks the offset, every primary that has not failed must know it.
+Unless an operator has chosen them, the voters are the primaries with slots. Other handovers and failovers change that
+set, so a majority of it is not enough. While a replica lacks the offset, every running primary must know it.
 
 A slot state passes four stages: it is the *present* one (``Succession.state``), it is *replicated* to the connected
 replicas, the fence is *raised* for it, and it is *secured* once enough nodes know that fence. States are compared by
@@ -96,7 +96,7 @@ def _replicas_behind(core: Core) -> list[Peer]:
 
 def _unaware_primaries(core: Core) -> list[Peer]:
     """Return the primaries that could become voters, and may not have seen the fence."""
-    nodes = () if core.view.voter_list.ids else core.view.nodes.values()
+    nodes = () if core.view.voter_list.is_chosen else core.view.nodes.values()
     peers = (
         core.peers[node.id] for node in nodes if node.is_primary and not node.flags & (MYSELF | FAIL | UNKNOWN_YET)
     )

@@ -57,9 +57,9 @@ def why_no_quorum(core: Core) -> NoQuorum | None:
     for node, wish in wishes.items():
         if wish in _REFUSALS:
             return NoQuorum(Cause.REFUSED, f"{view.nodes[node].address} {_REFUSALS[wish]}")
-    if not view.voter_list.ids:
-        return NoQuorum(Cause.NO_VOTERS, "the cluster has no list of voters")
+    has_quorum = core.settings.quorum or any(each.has_quorum for each in announced.values())
+    if not (core.relies_on_voters or (has_quorum and view.voter_list.ids)):  # It would need most of all nodes.
+        return NoQuorum(Cause.NO_VOTERS, "the cluster has no list of voters yet")
     if unheard := next((node for node, wish in wishes.items() if wish is None), None):
-        has_quorum = core.settings.quorum or any(each.has_quorum for each in announced.values())
         return None if has_quorum else NoQuorum(Cause.WAITING, f"{view.nodes[unheard].address} has not answered yet")
     return None if Wish.QUORUM in wishes.values() else NoQuorum(Cause.CACHES, "all nodes are caches")

@@ -10,6 +10,7 @@ of shardkv's own follow if they are not empty:
 - ``leader:SHARD:ID epoch`` and ``openVote:SHARD epoch``, once for each shard
 - ``givenUp:ID 1`` and ``meeting:ID 1``, once for each such node
 - ``votersBeforeReset:epoch,step/ID/ID acceptors``
+- ``votersFollow:epoch 1``, for each of those two lists that follows the primaries
 - ``newborn 1``
 
 Redis skips the vars that it does not know. shardkv skips an unknown var only if its value is a number. So a release
@@ -67,6 +68,7 @@ _OPEN_VOTE = "openVote"
 _GIVEN_UP = "givenUp"
 _MEETING = "meeting"
 _BEFORE_RESET = "votersBeforeReset:"
+_FOLLOWS = "votersFollow:"
 
 
 class NodesConfFault(Exception):
@@ -111,6 +113,8 @@ def dump(view: ClusterView, liveness: Mapping[NodeId, Liveness] | None = None) -
     extra_vars += "".join(f" {_MEETING}:{node} 1" for node in sorted(view.meeting))
     if view.voters_before_reset.ids:
         extra_vars += f" {_BEFORE_RESET}{_voters_text(view.voters_before_reset)} {view.voters_before_reset.acceptors}"
+    lists = view.voter_list, view.voters_before_reset
+    extra_vars += "".join(f" {_FOLLOWS}{voters.epoch} 1" for voters in lists if voters.follows)
     extra_vars += f" {_NEWBORN} 1" if view.newborn else ""
     lines.append(f"vars currentEpoch {view.current_epoch} lastVoteEpoch {view.last_vote_epoch}{extra_vars}")
     return "\n".join(lines) + "\n"
@@ -254,11 +258,11 @@ class _Reader:
         if "currentEpoch" not in self.epochs or "lastVoteEpoch" not in self.epochs:
             raise ValueError("vars lack currentEpoch or lastVoteEpoch")
         if voters:
-            self.voter_list = _voter_list(voters, self.epochs.get(_ACCEPTORS, 0), self.epochs["currentEpoch"])
+            self.voter_list = _voter_list(voters, self.epochs.get(_ACCEPTORS, 0), self.epochs)
         for name, acceptors in self.epochs.items():
             if name.startswith(_BEFORE_RESET):
                 text = name.removeprefix(_BEFORE_RESET)
-                self.voters_before_reset = _voter_list(text, acceptors, self.epochs["currentEpoch"])
+                self.voters_before_reset = _voter_list(text, acceptors, self.epochs)
 
     def view(self) -> ClusterView:
         """The view built from all lines."""
@@ -371,12 +375,12 @@ def _noted(text: str) -> tuple[str, InSync]:
     return shard, InSync(parse_number(term), leader, copies, (parse_number(since), then, parse_number(number)))
 
 
-def _voter_list(text: str, acceptors: int, current_epoch: int) -> VoterList:
+def _voter_list(text: str, acceptors: int, numbers: Mapping[str, int]) -> VoterList:
     """The list in ``epoch,step/ID/ID``."""
     version, *ids = text.split("/")
     epoch, _, step = version.partition(",")
-    voters = VoterList(parse_number(epoch), parse_number(step), tuple(ids), acceptors)
-    if not valid_voters(voters, current_epoch):
+    voters = VoterList(parse_number(epoch), parse_number(step), tuple(ids), acceptors, _FOLLOWS + epoch in numbers)
+    if not valid_voters(voters, numbers["currentEpoch"]):
         raise ValueError(f"invalid list of voters: {text:.200}")
     return voters
 

@@ -13,7 +13,8 @@ A majority of new acceptors must know what earlier majorities have decided. Thre
 3. The switch from all nodes to the voters takes two such changes. Until the second one, both majorities count.
 
 ``tests/model/acceptors.pml`` checks these rules. It also shows that they fail if an operator forces new voters on the
-cluster. To lose as little as possible then, both majorities count again until most nodes have told their records.
+cluster. To lose as little as possible then, both majorities count again until most nodes have told their records. A
+list that follows the primaries does without that, because it must serve wherever Redis Cluster does.
 """
 
 from collections.abc import Collection, Container, Mapping
@@ -46,12 +47,24 @@ def are_majority(view: ClusterView, nodes: Container[NodeId]) -> bool:
 
 def is_majority_reachable(view: ClusterView) -> bool:
     """Whether the nodes that this one does not suspect are enough for that."""
-    return are_majority(view, {node.id for node in view.nodes.values() if not node.flags & FAILING})
+    return are_majority(view, _reachable(view))
+
+
+def _reachable(view: ClusterView) -> set[NodeId]:
+    return {node.id for node in view.nodes.values() if not node.flags & FAILING}
+
+
+def have_all_records(view: ClusterView, nodes: Container[NodeId]) -> bool:
+    """Whether these nodes together know every set that a majority has recorded. If most primaries know none, the
+    cluster has not had quorum durability. Its dead nodes then need not tell their records."""
+    if view.voter_list.follows and not any(noted.copies for noted in view.in_sync.values()):
+        return sum(voter in nodes for voter in view.voter_list.ids) >= view.quorum
+    return are_majority(view, nodes)
 
 
 def next_acceptors(view: ClusterView) -> int:
     """Return the kind of acceptors that the next voter list should have."""
     present = view.voter_list.acceptors
-    if present == ALL_NODES or (present == SWITCHING and not is_majority_reachable(view)):
+    if present == ALL_NODES or (present == SWITCHING and not have_all_records(view, _reachable(view))):
         return SWITCHING
     return VOTERS

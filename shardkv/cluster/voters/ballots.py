@@ -39,7 +39,7 @@ def _has_voted(core: Core, shard: str, epoch: int, candidate: NodeId) -> bool:
 
 
 def _is_older(theirs: VoterList, mine: VoterList) -> bool:
-    return theirs < mine
+    return theirs.version < mine.version
 
 
 def cast_vote(core: Core, candidate: NodeId, epoch: int, shard: str = "", until: float = 0.0, offset: int = 0) -> None:

@@ -1,16 +1,19 @@
 """Changes of the voter list, by reconfiguration without a log, as in MongoDB.
 
 Every header carries its sender's list, and a node adopts and persists any greater version. The node that gets CLUSTER
-SETVOTERS reaches the wanted list in steps of one voter:
+SETVOTERS, or that lets the list follow the primaries (``following.py``), reaches its goal in steps of one voter:
 
 1. It wins an election among the present voters, for an epoch *e*. As in a failover, a voter refuses a node whose list
    is older than its own.
 2. It has a majority record the *unchanged* list as version (*e*, 0). No older or competing list can win a vote now.
-3. It waits until no lease rests on an earlier list: until all nodes have said so, or for a node timeout.
-   Meanwhile it passes on the records of the in-sync sets (``acceptors.py``).
+3. It waits until no lease rests on an earlier list. Every lease needs one of any majority of the voters, so the nodes
+   that such a majority backs must have said so. While other nodes grant leases too, all nodes must have said so.
+   After a node timeout all those leases have ended. Meanwhile it passes on the records of the in-sync sets
+   (``acceptors.py``).
 4. It adds or removes one voter, as version (*e*, 1). Majorities of the two lists intersect.
 
-The first list is the primaries with slots, who vote without one too.
+The first list is the primaries with slots, who vote without one too. ``tests/model/competing_changes.pml`` checks these
+steps with several nodes that make changes at once.
 """
 
 from collections.abc import Collection
@@ -27,9 +30,10 @@ from ..quorum.leading import ask_anew
 from ..retries import next_attempt
 from ..timing import ELECTION_ROUND, GIVE_UP
 from ..topology.nodes import FAILING, HANDSHAKE, NodeId
-from .acceptors import are_majority, next_acceptors
+from .acceptors import have_all_records, next_acceptors
 from .ballots import ballot_refusal, cast_vote
 from .leases import granted_by_voters_until
+from .primaries import primaries_as_voters
 from .records import ALL_NODES, SWITCHING, VOTERS, VOTERS_MAX, VoterList
 from .state import Change
 
@@ -51,30 +55,30 @@ def adopt_list(core: Core, voters: VoterList) -> None:
     if voters.acceptors == VOTERS != core.view.voter_list.acceptors:
         core.log("notice", "In-sync sets are now recorded by the voters.")
     core.set_view(core.view.but(voter_list=voters))
-    core.voters_change_until = _step_deadline(core)
+    core.voters_change_until, core.as_id.unconfirmed = _step_deadline(core), None
     ask_anew(core)
     core.election.withdraw()
     core.as_primary.leases.renew_at(core.now)
     core.health.assess_at(core.now)
 
 
-def force_list(core: Core, ids: tuple[NodeId, ...]) -> None:
+def force_list(core: Core, ids: tuple[NodeId, ...], *, follows: bool = False) -> None:
     """Replace the list without a majority. A new cluster has no records that its voters could lack."""
     epoch, kind = core.view.next_epoch, min(core.view.voter_list.acceptors, SWITCHING)
-    if not (core.view.assigned or core.view.in_sync) and next_acceptors(core.view) > kind:
+    if follows or (not (core.view.assigned or core.view.in_sync) and next_acceptors(core.view) > kind):
         kind = VOTERS
     core.set_view(core.view.in_epoch(epoch))
     core.as_id.change = None
     core.log("warning", "Replacing the voters without the consent of a majority (user request).")
-    adopt_list(core, VoterList(epoch, 1, ids, kind))
+    adopt_list(core, VoterList(epoch, 1, ids, kind, follows))
     core.broadcast(Pong(core.header))
 
 
 def drop_lost_voters(core: Core) -> None:
-    """After CLUSTER FAILOVER TAKEOVER, if most voters are lost, make the remaining ones and this node the voters."""
+    """After CLUSTER FAILOVER TAKEOVER, if most chosen voters are lost, keep the remaining ones and add this node."""
     view = core.view
     left = view.reachable_voters()
-    if view.voter_list.ids and len(left) < view.quorum:
+    if view.voter_list.is_chosen and len(left) < view.quorum:
         force_list(core, tuple(sorted({*left, view.myself})))
 
 
@@ -94,8 +98,17 @@ def set_voters(core: Core, order: SetVoters) -> Reply:
     elif len(view.reachable_voters()) < view.quorum:
         raise ReplyError("ERR Most of the present voters are not reachable. If they are lost for good, use FORCE")
     else:
-        core.as_id.change = None if goal == view.voter_list.ids else Change(goal, _step_deadline(core), view.voter_list)
+        is_reached = view.voter_list.is_chosen and goal == view.voter_list.ids
+        core.as_id.change = None if is_reached else Change(goal, _step_deadline(core), view.voter_list)
     return OK
+
+
+def pursue(core: Core, primaries: tuple[NodeId, ...]) -> None:
+    """Make these primaries the voters, unless an operator has asked this node for others."""
+    if core.as_id.change is None:
+        core.as_id.change = Change(primaries, _step_deadline(core), core.view.voter_list, follows=True)
+    elif core.as_id.change.follows:
+        core.as_id.change.goal = primaries
 
 
 def switch_acceptors(core: Core) -> None:
@@ -111,7 +124,7 @@ def switch_acceptors(core: Core) -> None:
     if any(node < view.myself for node in reachable):
         return
     if next_acceptors(view) > voters.acceptors and core.now >= core.voters_change_until:
-        core.as_id.change = Change(voters.ids, _step_deadline(core), voters)
+        core.as_id.change = Change(voters.ids, _step_deadline(core), voters, voters.follows)
 
 
 def _check_nodes(core: Core, goal: tuple[NodeId, ...]) -> None:
@@ -134,9 +147,11 @@ def change_voters(core: Core) -> None:
     """Advance this node's change of voters."""
     change = core.as_id.change
     assert change is not None
+    if core.view.voter_list != change.known and core.view.voter_list.follows and not change.follows:
+        change = core.as_id.change = Change(change.goal, change.gives_up_at, core.view.voter_list)  # The operator wins.
     if core.view.voter_list != change.known or core.now >= change.gives_up_at:
         reason = "no majority has agreed" if core.view.voter_list == change.known else "another node has changed them"
-        core.log("warning", f"Giving up the change of voters: {reason}.")
+        core.log("notice" if change.follows else "warning", f"Giving up the change of voters: {reason}.")
         core.as_id.change = None
         return
     if not change.elected:
@@ -147,9 +162,14 @@ def change_voters(core: Core) -> None:
         change.due = next_attempt(core, change.asked_since)
         request = VotersRequest(core.header, change.epoch, change.records)
         for node in core.view.nodes.values():
-            is_done = node.id in change.acks and (change.records is None or change.has_stored.get(node.id))
-            if not is_done and (change.elected or core.view.votes(node)):
+            if not _has_answered(change, node.id) and (change.elected or core.view.votes(node)):
                 core.send_to(node.id, request)
+
+
+def _has_answered(change: Change, node: NodeId) -> bool:
+    """A node that backs a silent one is asked again, until that lease has ended."""
+    has_records = change.records is None or change.has_stored.get(node, False)
+    return node in change.acks and has_records and all(each in change.acks for each in change.backed.get(node, ()))
 
 
 def _has_majority(core: Core, acks: Collection[NodeId]) -> bool:
@@ -158,25 +178,29 @@ def _has_majority(core: Core, acks: Collection[NodeId]) -> bool:
 
 
 def _hold_election(core: Core, change: Change) -> None:
-    if not change.epoch or core.now >= change.election_ends_at:
+    """The voters refuse an epoch that has passed, and failovers and moves of slots begin new ones."""
+    is_over = not change.epoch or core.now >= change.election_ends_at
+    if is_over or (core.view.current_epoch > change.epoch and core.now >= change.due):
         change.epoch, change.acks, change.due = core.view.next_epoch, {}, core.now
-        change.asked_since = core.now
-        change.election_ends_at = core.now + ELECTION_ROUND * 2 ** len(change.rounds) * (1 + core.rng.random())
+        if is_over:
+            seconds = ELECTION_ROUND * 2 ** min(len(change.rounds), 10) * (1 + core.rng.random())
+            change.asked_since, change.election_ends_at = core.now, core.now + seconds
         change.rounds[change.epoch] = change.acks
         core.set_view(core.view.in_epoch(change.epoch))
         if _vote(core, core.view.myself, change.epoch, change.known):
             change.acks[core.view.myself] = None
     if won := [epoch for epoch, votes in change.rounds.items() if _has_majority(core, votes)]:
         view, change.epoch, change.rounds = core.view, won[-1], {}
-        ids = view.voter_list.ids or tuple(sorted(node.id for node in view.nodes.values() if node.owns_slots))
+        ids = view.voter_list.ids or primaries_as_voters(view) or change.goal
         kind = view.voter_list.acceptors if view.voter_list.ids else next_acceptors(core.view)
-        _publish(core, change, VoterList(change.epoch, 0, ids, kind))
-        change.planned = VoterList(change.epoch, 1, _next_list(core, ids, change.goal), next_acceptors(core.view))
+        _publish(core, change, VoterList(change.epoch, 0, ids, kind, change.follows))
+        next_ids = _next_list(core, ids, change.goal)
+        change.planned = VoterList(change.epoch, 1, next_ids, next_acceptors(core.view), change.follows)
 
 
 def _await_records(core: Core, change: Change) -> None:
     if _has_switched(core):
-        change.acks[core.view.myself] = None
+        change.acks[core.view.myself], change.backed[core.view.myself] = None, _backed_nodes(core)
     if not _has_majority(core, change.acks):
         return
     change.recorded_at = min(change.recorded_at, core.now)
@@ -197,7 +221,7 @@ def _pass_on_records(core: Core, change: Change) -> bool:
         return True
     if change.records is None:
         told = {view.myself, *change.has_stored}
-        if not (are_majority(view, told) if planned.acceptors == VOTERS else _has_majority(core, told)):
+        if not (have_all_records(view, told) if planned.acceptors == VOTERS else _has_majority(core, told)):
             return False
         change.records, change.due = tuple(view.in_sync.items()), core.now
     change.has_stored[view.myself] = has_stored(core, change.records)
@@ -208,20 +232,24 @@ def _pass_on_records(core: Core, change: Change) -> bool:
 def _earlier_leases_ended(core: Core, change: Change) -> bool:
     nodes = core.view.nodes.values()
     everyone = all(node.id in change.acks or node.flags & HANDSHAKE for node in nodes)
-    return everyone or core.now >= change.recorded_at + core.settings.node_timeout
+    if everyone or core.now >= change.recorded_at + core.settings.node_timeout:
+        return True
+    cleared = [voter for voter, backed in change.backed.items() if all(node in change.acks for node in backed)]
+    return change.known.acceptors == VOTERS and _has_majority(core, cleared)
 
 
 def _publish(core: Core, change: Change, voters: VoterList) -> None:
     adopt_list(core, voters)
     change.known, change.acks, change.recorded_at, change.due = voters, {}, float("inf"), core.now
-    change.records, change.has_stored = None, {}
+    change.records, change.has_stored, change.backed = None, {}, {}
 
 
 def _next_list(core: Core, ids: tuple[NodeId, ...], goal: tuple[NodeId, ...]) -> tuple[NodeId, ...]:
     """Return a list that is one voter nearer to the goal. Failed voters leave first, so that the majority does not come
-    to depend on a new one. Then the new ones join, and then the other voters leave."""
+    to depend on a new one. Then the new ones join while there is room, and then the other voters leave."""
     reachable = core.view.reachable_voters() or ids  # The list must not become empty.
-    changes = sorted(set(ids) ^ set(goal), key=lambda node: (node in reachable, node not in ids, node))
+    differing = set(ids) ^ set(goal) if len(ids) < VOTERS_MAX else set(ids) - set(goal)
+    changes = sorted(differing, key=lambda node: (node in reachable, node not in ids, node))
     return tuple(sorted(set(ids) ^ set(changes[:1])))
 
 
@@ -233,6 +261,8 @@ def receive_voters_ack(core: Core, sender: Peer, ack: VotersAck) -> None:
     acks = change.acks if ack.epoch == change.epoch else change.rounds.get(ack.epoch)
     if acks is not None and sender.id not in acks:
         acks[sender.id], change.gives_up_at = None, _step_deadline(core)
+    if ack.backed is not None and ack.epoch == change.epoch:
+        change.backed[sender.id] = ack.backed
     if ack.records is not None and ack.epoch == change.epoch:
         change.has_stored[sender.id] = ack.has_stored
         for shard, noted in ack.records if change.records is None else ():
@@ -248,12 +278,20 @@ def receive_voters_request(core: Core, proposer: Peer, request: VotersRequest, l
     if theirs.epoch != request.epoch:
         if _vote(core, proposer.id, request.epoch, theirs):
             core.send(link, VotersAck(core.header, request.epoch, False))
-    elif theirs == core.view.voter_list and _has_switched(core):
+    elif theirs.version == core.view.voter_list.version:
         for shard, noted in request.records or ():
             learn(core, shard, noted)
-        mine = tuple(core.view.in_sync.items()) if request.records is None and core.view.is_acceptor else ()
-        is_done = request.records is not None and has_stored(core, request.records)
-        core.send(link, VotersAck(core.header, request.epoch, True, mine, is_done))
+        core.as_id.unconfirmed = link, request
+
+
+def confirm_list(core: Core) -> None:
+    """Answer the proposer as soon as this node has switched to its list, and has stored its records."""
+    assert core.as_id.unconfirmed is not None
+    link, request = core.as_id.unconfirmed
+    if _has_switched(core) and has_stored(core, request.records or ()):
+        core.as_id.unconfirmed, is_gathering = None, request.records is None
+        mine = tuple(core.view.in_sync.items()) if is_gathering and core.view.is_acceptor else ()
+        core.send(link, VotersAck(core.header, request.epoch, True, mine, not is_gathering, _backed_nodes(core)))
 
 
 def _vote(core: Core, proposer: NodeId, epoch: int, theirs: VoterList) -> bool:
@@ -272,6 +310,13 @@ def _has_switched(core: Core) -> bool:
     return not core.needs_lease or core.now >= max(core.as_primary.leases.granted_until, granted_by_acceptors_until)
 
 
+def _backed_nodes(core: Core) -> tuple[NodeId, ...]:
+    """Return the nodes whose lease may rest on this one. A vote in a manual failover is its winner's first lease."""
+    votes = core.as_id.votes
+    elected = (votes.last_votes[shard][1] for shard, until in votes.running_until.items() if core.now < until)
+    return (*core.promises.backed_nodes(core.now), *elected)
+
+
 def abandon_change(core: Core) -> None:
-    """Stop changing the voters."""
-    core.as_id.change = None
+    """Take no further part in a change of voters."""
+    core.as_id.change = core.as_id.unconfirmed = None

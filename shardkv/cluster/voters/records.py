@@ -17,13 +17,25 @@ class VoterList(NamedTuple):
 
     ``epoch`` is the epoch of the election that allowed this version. ``step`` is 0 for the unchanged list, and 1 after
     the change. ``ids`` are sorted. If there are none, the primaries with slots vote. ``acceptors`` says who
-    records the in-sync sets (``acceptors.py``).
+    records the in-sync sets (``acceptors.py``). A list that ``follows`` the primaries changes with them
+    (``following.py``).
     """
 
     epoch: int = 0
     step: int = 0
     ids: tuple[NodeId, ...] = ()
     acceptors: int = ALL_NODES
+    follows: bool = False
+
+    @property
+    def is_chosen(self) -> bool:
+        """Whether an operator has chosen these voters."""
+        return bool(self.ids) and not self.follows
+
+    @property
+    def version(self) -> tuple[int, int, tuple[NodeId, ...], int]:
+        """All that decides which majority counts."""
+        return self.epoch, self.step, self.ids, self.acceptors
 
 
 NO_LIST: Final = VoterList()

@@ -50,6 +50,8 @@ class Change:
     gives_up_at: float
     known: VoterList = NO_LIST
     """The list that this node last saw or made. If it finds another one, another node is changing the voters."""
+    follows: bool = False
+    """Whether the new list follows the primaries."""
     epoch: int = 0
     """The epoch of the present step, or 0 if the step has not begun."""
     acks: dict[NodeId, None] = field(default_factory=dict)
@@ -68,8 +70,26 @@ class Change:
     """The sum of the records that a majority has told in the present step."""
     has_stored: dict[NodeId, bool] = field(default_factory=dict)
     """The nodes that have told their records, and whether each has stored that sum."""
+    backed: dict[NodeId, tuple[NodeId, ...]] = field(default_factory=dict)
+    """For each node that has stored the list, the nodes to which it has granted a lease that still runs."""
 
     @property
     def elected(self) -> bool:
         """Whether the step's election is won."""
         return 0 < self.epoch == self.known.epoch
+
+
+@dataclass(slots=True)
+class Following:
+    """When this node compares the voter list with the primaries. Its rules are in ``following.py``."""
+
+    due: float = float("inf")
+    seen: object = None
+    """The token of the last view that this node has looked at."""
+    differs_since: float = float("inf")
+    may_force: bool = False
+    """An operator has changed the primaries without an election, and the list has not followed yet."""
+
+    def allow_force(self) -> None:
+        """Let the list follow even if most voters are lost."""
+        self.may_force, self.seen = True, None

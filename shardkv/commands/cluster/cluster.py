@@ -122,7 +122,7 @@ def _slot_map(ctx: Context, kind: slot_maps.SlotMap) -> Reply:
 
 @command("CLUSTER VOTERS", flags=_LOADING, group="cluster", since="8.10.0", tips=("nondeterministic_output",))
 def cluster_voters(ctx: Context) -> Reply:
-    """Returns the IDs of the voters; none if the primaries with slots vote."""
+    """Returns the IDs of the voters; none until the cluster has been formed."""
     return [voter.encode() for voter in cluster_port(ctx).machine.view.voter_list.ids]
 
 

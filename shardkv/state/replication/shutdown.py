@@ -7,7 +7,8 @@ A cluster node without slots first lets its clients move while it is in use (``d
 ``shutdown-timeout``. It may be elected meanwhile, or join an in-sync set, so with FAILOVER it resigns again afterwards.
 
 At last the node closes its ports, and finishes what it has begun: it delivers the replies and the published messages
-that are on their way. That too takes at most ``shutdown-timeout``.
+that are on their way. Before that, a former primary waits until it has left a voter list that follows the primaries,
+because that change may need its vote. These too take at most ``shutdown-timeout``.
 
 A primary refuses SHUTDOWN while it writes its initial AOF. The sender of a signal would not learn of a refusal, so
 after a signal the node keeps serving until that file is complete, and shuts down then.
@@ -262,13 +263,17 @@ class Stopping:
     def _finish(self, request: _Request) -> bool:
         """Shut down, unless replies are on their way and there is time left. Raises OSError."""
         seconds = (self.left or 0) / 1000 if self._can_wait and not request.now else 0
-        if seconds and not self._world.finish_clients(seconds, force=request.force):
+        if seconds and (self._is_leaving_voters or not self._world.finish_clients(seconds, force=request.force)):
             return False
         self._after_replies = None
         if self._readiness.is_replica and self._config.durability == "quorum":
             self._downstream.transport.break_link()  # or its primary's replies would wait while it saves
         self._world.shutdown(save=request.save, force=request.force)
         return True
+
+    @property
+    def _is_leaving_voters(self) -> bool:
+        return self._sharding.cluster is not None and self._sharding.cluster.machine.is_leaving_voters
 
     def _report_replicas(self) -> None:
         offset = self._downstream.history.offset

@@ -11,7 +11,7 @@ from itertools import count
 import click
 
 from tests.sim.lives.branches import BRANCHES
-from tests.sim.lives.life import Life
+from tests.sim.lives.life import Life, setup_of
 from tests.sim.lives.small_life import SmallLife
 from tests.sim.voter_world import Violation
 
@@ -23,7 +23,7 @@ FLAGS = {Life: "", SmallLife: " --small"}
 
 def run(kind, seed, *, with_logs):
     """Return the world of a life, and whether it has failed."""
-    life, failure = kind(seed), ""
+    life, failure = kind(seed, setup_of(seed)), ""
     try:
         life.live()
     except Violation as violation:

@@ -15,12 +15,21 @@ ROUNDS = 3
 HEALING_SECONDS = 90
 
 
-class Life:
-    """The seed decides everything."""
+def setup_of(seed):
+    """Half of the seeds have default options, and so a list that follows the primaries. A sixth have such a list with
+    drawn options. The others have chosen voters or no list."""
+    return ("defaults", "other", "defaults", "following", "defaults", "other")[seed % 6]
 
-    def __init__(self, seed):
+
+class Life:
+    """The seed and the setup decide everything."""
+
+    def __init__(self, seed, setup="other"):
         self.dice = Random(f"{seed}/life")
-        self.world = LivingWorld(seed, Shape.draw(self.dice))
+        self.world = LivingWorld(seed, self._set_up(Shape.draw(self.dice), setup))
+
+    def _set_up(self, shape, setup):
+        return shape if setup == "other" else shape.following(self.dice, has_defaults=setup == "defaults")
 
     def live(self):
         """Raises ``Violation``, or whatever a node raises."""

@@ -126,7 +126,7 @@ class LostFiles:
     def _forget_former_ids(self):
         world = self.world
         members, voters = set(map(world.id, world.hosts)), tuple(sorted(map(world.id, self._voters)))
-        if any(world.view(name).voter_list.ids != voters for name in world.hosts):
+        if world.shape.has_voters and any(world.view(name).voter_list.ids != voters for name in world.hosts):
             if not any(world.machine(name)._core.as_id.change for name in world.hosts):
                 world.order(next(name for name in self._voters if name != self._victim), SetVoters(voters))
             return "the vote of a former ID does not pass on"

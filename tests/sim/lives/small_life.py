@@ -15,13 +15,13 @@ DISKS = ("older disk", "older disk", "empty disk")
 
 
 class SmallLife(Life):
-    """The seed decides everything."""
+    """The seed and the setup decide everything."""
 
     World = LivingWorld
 
-    def __init__(self, seed):
+    def __init__(self, seed, setup="other"):
         dice = self.dice = Random(f"{seed}/small life")
-        self.world = self.World(seed, Shape.draw_small(dice))
+        self.world = self.World(seed, self._set_up(Shape.draw_small(dice), setup))
         self.kinds = dice.sample(NODE_FAULTS + NETWORK_FAULTS + 2 * REPLICA_FAULTS, dice.randint(2, 4))
         self.loss = dice.choice([*RESETS, *DISKS, "", "", ""])
 

@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter, defaultdict
-from dataclasses import dataclass, replace
+from dataclasses import asdict, dataclass, replace
 from itertools import count
 from math import inf
 from random import Random
@@ -15,6 +15,8 @@ from shardkv.cluster.leases.write_lease import granted_by_majority_until
 from shardkv.cluster.orders import AddSlots, Replicate, SetConfigEpoch
 from shardkv.cluster.quorum.durability import is_fit
 from shardkv.cluster.quorum.in_sync import Copy
+from shardkv.cluster.quorum.wishes import Wish
+from shardkv.cluster.settings import Settings
 from shardkv.cluster.topology.nodes import SLOTS, bitmap_of, slots_of
 from shardkv.cluster.voters.acceptors import acceptors, are_majority
 from shardkv.errors import ReplyError
@@ -26,6 +28,7 @@ from tests.sim.voter_world import Violation, give_voters
 REPORT_SECONDS = 0.1
 CLIENT_SECONDS = 0.3
 MOST_NODES = 24
+DEFAULT_OPTIONS = ("min_replicas", "allow_replica_migration", "require_full_coverage", "validity_factor")
 
 
 @dataclass(frozen=True)
@@ -42,6 +45,22 @@ class Shape:
     require_full_coverage: bool
     validity_factor: int
     witnesses: int = 0
+    wish: Wish = Wish.UNSPOKEN  #: With this one, the cluster makes no list by itself, like one of the last release.
+    derives: bool = False
+
+    def following(self, dice: Random, *, has_defaults: bool) -> Shape:
+        """Return a similar shape in which the list follows the primaries. Most have enough of those to fail over."""
+        shape = replace(self, has_voters=False, witnesses=0, wish=Wish.QUORUM)
+        if self.shards < 3 and dice.random() < 0.7:
+            shape = replace(shape, shards=3, copies=2)
+        if not has_defaults:
+            return shape
+        defaults = {name: value for name, value in asdict(Settings()).items() if name in DEFAULT_OPTIONS}
+        return replace(shape, quorum=True, derives=True, **defaults)
+
+    @property
+    def has_list(self) -> bool:
+        return self.has_voters or self.wish is not Wish.UNSPOKEN
 
     @classmethod
     def draw(cls, dice: Random) -> Shape:
@@ -126,10 +145,16 @@ class LivingWorld(MigratingWorld):
         places = {name: (index % shards + index // shards) % 3 for index, name in enumerate(names)}
         if self.shape.has_voters:
             give_voters(self, *{host: name for name, host in places.items()}.values())
+        elif self.shape.has_list:
+            self.until(self._has_first_list, 30, "the cluster gets its voters and its durability")
         for host in self.hosts.values():
             host.disk_seconds = 0.004
         self._run_client()
         return places
+
+    def _has_first_list(self):
+        machines = list(map(self.machine, self.hosts))
+        return all(each._core.relies_on_voters and each.settings.quorum == self.shape.quorum for each in machines)
 
     def after(self, seconds, action, *arguments):
         """Call an action later."""
@@ -432,6 +457,6 @@ class LivingWorld(MigratingWorld):
         if not slots or (slots == had and self.now < until):
             return
         self._shard_of_key.update(dict.fromkeys(self._keys_of(slots), self.shard_of(host.name)))
-        for other in self.hosts.values() if self.shape.quorum or self.shape.has_voters else ():
+        for other in self.hosts.values() if self.shape.quorum or self.shape.has_list else ():
             if other is not host and (both := self._writable(other)[0] & slots & ~self.taken_back):
                 raise Violation(f"{host.name} and {other.name} both serve slot {slots_of(both)[0]}")

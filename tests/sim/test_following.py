@@ -1,0 +1,348 @@
+"""A cluster whose operator has chosen no voters has a list that follows its primaries with slots."""
+
+import pytest
+
+from shardkv.cluster.bus.messages import VotersAck
+from shardkv.cluster.orders import (
+    AddSlots,
+    BumpEpoch,
+    DelSlots,
+    Failover,
+    ForgetNode,
+    ResetNode,
+    SetSlotNode,
+    SetVoters,
+)
+from shardkv.cluster.quorum.wishes import Wish
+from shardkv.cluster.topology.nodes import ranges_of
+from shardkv.cluster.voters import changes, following, primaries
+from shardkv.cluster.voters.records import NO_LIST, VOTERS
+from shardkv.resp.replies import OK
+from tests.sim.conftest import NODE_TIMEOUT
+from tests.sim.durable_world import DurableWorld
+from tests.sim.liveness import is_answered
+from tests.sim.rule_checks import disable, expect
+from tests.sim.voter_world import Violation, VoterWorld, give_voters
+
+LAST_SLOT = 16383
+
+
+class World(DurableWorld):
+    """Its nodes have default options, and disks that take a moment."""
+
+    def __init__(self, count, seed, **settings):
+        options = {"node_timeout": NODE_TIMEOUT, "wish": Wish.QUORUM} | settings
+        super().__init__(count, seed, syncs=True, derives=True, **options)
+        for host in self.hosts.values():
+            host.disk_seconds = 0.004
+
+    def until_served(self, limit, keys=(0, LAST_SLOT // 2, LAST_SLOT)):
+        return self.until(lambda: all(is_answered(self, key) for key in keys), limit, "all shards serve")
+
+
+def until_voters(world, *names, limit=0.5):
+    """Return the time until all running nodes go by these voters."""
+    ids = tuple(sorted(map(world.id, names)))
+
+    def are_known():
+        lists = [world.view(name).voter_list for name in world.up()]
+        return all((voters.ids, voters.step, voters.acceptors) == (ids, 1, VOTERS) for voters in lists)
+
+    return world.until(are_known, limit, f"{names} are the voters", 0.01)
+
+
+def until_promoted(world, *names, limit=2 * NODE_TIMEOUT):
+    world.until(lambda: all(world.view(name).me.slots for name in names), limit, f"{names} are primaries", 0.01)
+
+
+def formed(seed, shards=3, replicas=1, **settings):
+    """The first nodes are the primaries, and the others their replicas in turns."""
+    world = World(shards * (1 + replicas), seed, **settings)
+    world.form_shards(shards, replicas)
+    until_voters(world, *list(world.hosts)[:shards])
+    world.until(lambda: all(world.machine(name).is_in_sync for name in world.hosts), 10, "all copies are in sync")
+    assert all(host.settings.quorum for host in world.hosts.values())
+    return world
+
+
+# ---- the first list
+
+
+def test_a_cluster_gets_its_list_when_it_forms(seed):
+    world = World(6, seed)
+    world.join(["n0", "n1", "n2"])
+    until_voters(world, "n0", "n1", "n2")
+    assert world.view("n5").voter_list.follows
+    world.check()
+
+
+def test_it_needs_no_full_coverage_for_that(seed):
+    world = World(3, seed, require_full_coverage=False)
+    for slot, name in enumerate(["n0", "n1"]):
+        assert world.order(name, AddSlots(((slot, slot),))) == OK
+        world.meet(name, "n2")
+    until_voters(world, "n0", "n1", limit=3)
+
+
+def test_a_node_on_its_own_has_no_list(seed):
+    world = World(1, seed)
+    world.form()
+    assert world.view("n0").voter_list == NO_LIST
+
+
+def test_a_cluster_of_the_last_release_gets_it_once_all_nodes_are_upgraded(seed):
+    world = World(6, seed, wish=Wish.UNSPOKEN)
+    world.form_shards(3, 1)
+    for name in world.hosts:
+        world.wait(NODE_TIMEOUT)
+        assert {world.view(each).voter_list for each in world.hosts} == {NO_LIST}
+        world.reconfigure(name, wish=Wish.QUORUM)
+    until_voters(world, "n0", "n1", "n2", limit=2)
+
+
+def test_dead_nodes_that_were_never_forgotten_count_against_no_majority(seed):
+    world = World(7, seed, wish=Wish.UNSPOKEN)
+    world.form(["n0", "n1", "n2"])
+    world.crash(*world.hosts)
+    for name in "n0", "n1", "n2":
+        world.restart(name)
+        world.reconfigure(name, wish=Wish.QUORUM)
+    until_voters(world, "n0", "n1", "n2", limit=5 * NODE_TIMEOUT)
+
+
+def test_a_primary_that_cannot_reach_the_others_is_not_named_before_it_knows_them(seed):
+    """It would take its disk for one from before it joined, and stop serving for good."""
+    world = World(3, seed)
+    dial, world._dial = world._dial, lambda host, *rest: host.name == "n2" or dial(host, *rest)
+    world.join()
+    world.wait(5 * NODE_TIMEOUT)
+    world._dial = dial
+    until_voters(world, "n0", "n1", "n2", limit=5 * NODE_TIMEOUT)
+    assert not world.view("n2").is_given_up
+
+
+def test_a_very_large_cluster_takes_a_subset_that_outlasts_a_failover(seed, monkeypatch):
+    for module in (changes, primaries):
+        monkeypatch.setattr(module, "VOTERS_MAX", 3)
+    world = World(10, seed)
+    world.form_shards(5, 1)
+    voters = [name for name in world.hosts if world.id(name) in world.view("n0").voter_list.ids]
+    assert len(voters) == 3
+    successor = f"n{int(voters[0][1]) + 5}"
+    assert world.order(successor, Failover()) == OK
+    until_voters(world, successor, *voters[1:])
+    assert all(line.count(",") < 3 for line in world.hosts["n0"].logs if line.startswith("Voters"))
+
+
+# ---- following
+
+
+@pytest.mark.parametrize("node_timeout", [NODE_TIMEOUT, 15.0])
+def test_the_list_follows_a_failover_within_half_a_second(seed, node_timeout):
+    world = formed(seed, node_timeout=node_timeout)
+    world.crash("n0", "n4")
+    until_promoted(world, "n3", limit=2 * node_timeout)
+    until_voters(world, "n3", "n1", "n2")
+    world.crash("n2")
+    until_promoted(world, "n5", limit=2 * node_timeout)
+    world.until_served(1)
+
+
+def test_it_follows_three_planned_failovers_as_quickly(seed):
+    world = formed(seed, node_timeout=15.0)
+    for name in "n3", "n4", "n5":
+        assert world.order(name, Failover()) == OK
+    until_promoted(world, "n3", "n4", "n5")
+    until_voters(world, "n3", "n4", "n5")
+    world.crash("n0", "n1", "n2")
+    world.wait(20)
+    world.until_served(1)
+
+
+def test_it_follows_the_slots_to_a_new_primary_and_away_from_an_emptied_one(seed):
+    world = World(4, seed)
+    world.form(["n0", "n1", "n2"])
+    world.flow()
+    slots = tuple(ranges_of(world.view("n1").me.slots))
+    for name, order in [("n1", DelSlots(slots)), ("n3", DelSlots(slots)), ("n3", AddSlots(slots))]:
+        assert world.order(name, order) == OK
+    until_voters(world, "n0", "n2", "n3", limit=2)
+
+
+def test_a_failed_primary_without_a_successor_keeps_its_vote(seed):
+    world = formed(seed, replicas=0)
+    world.crash("n0")
+    world.wait(5 * NODE_TIMEOUT)
+    until_voters(world, "n0", "n1", "n2")
+
+
+def test_another_primary_makes_the_change_if_the_first_cannot(seed, monkeypatch):
+    world = formed(seed)
+    first = min(map(world.id, ("n3", "n1", "n2")))
+    monkeypatch.setattr(following, "is_confirmed", lambda core: core.view.myself != first)
+    assert world.order("n3", Failover()) == OK
+    assert until_voters(world, "n3", "n1", "n2", limit=NODE_TIMEOUT + 1) > NODE_TIMEOUT
+
+
+@pytest.mark.parametrize("shards", [1, 2, 3])
+def test_a_former_primary_may_stop_as_soon_as_it_has_left_the_list(seed, shards):
+    world, successor = formed(seed, shards), f"n{shards}"
+    assert not world.machine("n0").is_leaving_voters
+    assert world.order(successor, Failover()) == OK
+    world.until(lambda: world.view("n0").me.is_replica, 1, "n0 steps down", 0.001)
+    assert world.machine("n0").is_leaving_voters
+    world.until(lambda: not world.machine("n0").is_leaving_voters, 0.5, "n0 leaves the list", 0.001)
+    world.crash("n0")
+    world.wait(3 * NODE_TIMEOUT)
+    world.until_served(1)
+
+
+def test_it_does_not_wait_for_nodes_that_have_stopped_before_it(seed):
+    world = formed(seed)
+    assert world.order("n3", Failover()) == OK
+    world.until(lambda: world.view("n0").me.is_replica, 1, "n0 steps down", 0.001)
+    world.crash("n3")
+    world.wait(0.01)
+    assert not world.machine("n0").is_leaving_voters
+
+
+# ---- a change waits only for the nodes that the voters back
+
+
+def a_backed_primary_misses_the_changes(seed):
+    """The voters n1 and n2 back n0, which hears nothing more. n3 and n4 have promised it nothing."""
+    world = VoterWorld(5, seed, node_timeout=15.0)
+    world.form_shards(1, 4)
+    give_voters(world, "n1", "n2", "n3")
+    world.drop(object, senders="n0", receivers="n3 n4")
+    world.wait(16)
+    world.isolate("n0")
+    assert world.order("n1", SetVoters(tuple(map(world.id, ("n3", "n4"))))) == OK
+    world.until(lambda: len(world.view("n4").voter_list.ids) == 2, 20, "the voters change")
+    assert world.order("n4", Failover(force=True)) == OK
+    world.until(lambda: world.writer() == "n4", 20, "n4 serves")
+
+
+def test_a_change_waits_for_a_silent_primary_that_the_voters_back(seed, monkeypatch):
+    a_backed_primary_misses_the_changes(seed)
+    disable(changes, "_backed_nodes", ())(monkeypatch)
+    with pytest.raises(Violation):
+        a_backed_primary_misses_the_changes(seed)
+
+
+def test_a_voter_that_does_not_say_whom_it_backs_makes_a_change_wait_a_node_timeout(seed, monkeypatch):
+    world = formed(seed)
+    monkeypatch.setattr(changes, "VotersAck", lambda *fields: VotersAck(*fields[:5]))
+    world.crash("n5")
+    assert world.order("n3", Failover()) == OK
+    assert until_voters(world, "n3", "n1", "n2", limit=3 * NODE_TIMEOUT) > NODE_TIMEOUT
+
+
+# ---- chosen voters
+
+
+@pytest.mark.parametrize("chosen", [("n0", "n1", "n2"), ("n3", "n4", "n5")])
+def test_chosen_voters_stay_as_they_are(seed, chosen):
+    world = formed(seed)
+    give_voters(world, *chosen)
+    world.wait(0.5)
+    assert world.order("n3", Failover()) == OK
+    world.wait(3 * NODE_TIMEOUT)
+    until_voters(world, *chosen)
+    assert world.view("n0").voter_list.is_chosen
+
+
+@pytest.mark.parametrize("delay", [0.03, 0.06, 0.09, 0.12, 0.15])
+def test_the_operator_wins_against_a_change_that_is_under_way(seed, delay):
+    world = formed(seed)
+    assert world.order("n3", Failover()) == OK
+    world.wait(delay)
+    give_voters(world, "n0", "n4", "n5", by="n4", limit=3)
+    world.wait(NODE_TIMEOUT)
+    until_voters(world, "n0", "n4", "n5")
+
+
+# ---- after the loss of most primaries
+
+
+@pytest.mark.parametrize("pause", [0, 3 * NODE_TIMEOUT])
+@pytest.mark.parametrize("shards", [1, 2, 3])
+def test_takeover_on_each_replica_is_enough(seed, shards, pause):
+    world = formed(seed, shards)
+    names = list(world.hosts)
+    world.crash(*names[:shards])
+    for name in names[shards:]:
+        world.wait(pause)
+        assert world.view(name).me.slots or world.order(name, Failover(takeover=True)) == OK
+    world.until_served(NODE_TIMEOUT)
+    until_voters(world, *names[shards:])
+    world.restart(*names[:shards])
+    world.until(world.agreed, 5 * NODE_TIMEOUT, "the former primaries follow")
+    until_voters(world, *names[shards:])
+
+
+def test_takeover_in_a_minority_of_the_shards_does_not_replace_the_other_primaries(seed):
+    world = formed(seed)
+    before = world.view("n3").voter_list
+    world.partition(["n0", "n1", "n2"], ["n3", "n4", "n5"])
+    world.wait(2 * NODE_TIMEOUT)
+    assert world.order("n3", Failover(takeover=True)) == OK
+    world.wait(5 * NODE_TIMEOUT)
+    assert world.view("n3").voter_list == before
+    assert all(world.view(name).me.is_replica for name in ("n4", "n5"))
+
+
+def lose_most_primaries(seed):
+    world = formed(seed, 5, replicas=0)
+    lost = {name: tuple(ranges_of(world.view(name).me.slots)) for name in ("n2", "n3", "n4")}
+    world.crash(*lost)
+    world.wait(3 * NODE_TIMEOUT)
+    return world, lost
+
+
+def test_the_survivors_serve_once_fix_has_given_them_the_lost_slots(seed):
+    world, lost = lose_most_primaries(seed)
+    for heir, slots in zip(("n0", "n1", "n0"), lost.values(), strict=True):
+        for order in (DelSlots(slots), AddSlots(slots), BumpEpoch()):
+            world.order(heir, order)
+    world.until_served(2 * NODE_TIMEOUT)
+    until_voters(world, "n0", "n1")
+
+
+def test_or_once_they_have_forgotten_the_lost_primaries(seed):
+    world, lost = lose_most_primaries(seed)
+    for name in lost:
+        assert world.order("n0", ForgetNode(world.id(name))) == OK
+    until_voters(world, "n0", "n1", limit=NODE_TIMEOUT)
+    assert world.order("n0", AddSlots(sum(lost.values(), ()))) == OK
+    world.until_served(NODE_TIMEOUT)
+
+
+def test_an_ordinary_move_of_slots_forces_nothing(seed):
+    """n3 takes the only slot of n1, so that it and n0 are most primaries. The voters are on the other side."""
+    world = World(4, seed)
+    for name, slots in {"n0": (2, LAST_SLOT), "n1": (0, 0), "n2": (1, 1)}.items():
+        assert world.order(name, AddSlots((slots,))) == OK
+        world.meet(name, "n3")
+    world.until(world.agreed, 10, "the cluster forms")
+    until_voters(world, "n0", "n1", "n2")
+    world.wait(1)
+    before = world.view("n0").voter_list
+    world.partition(["n0", "n3"], ["n1", "n2"])
+    for name in "n3", "n0":
+        assert world.order(name, SetSlotNode(0, world.id("n3"), 0)) == OK
+    world.wait(5 * NODE_TIMEOUT)
+    expect(world.view("n0").voter_list.ids == before.ids, "the minority has changed the voters")
+
+
+def test_nodes_that_were_reset_form_a_new_cluster(seed):
+    world = formed(seed)
+    for name in world.hosts:
+        assert world.order(name, ResetNode(hard=False, empty=True)) == OK
+        world.lose_keys(name)
+    for index, name in enumerate(("n3", "n4", "n0")):
+        assert world.order(name, AddSlots(((index * 5462, min(index * 5462 + 5461, LAST_SLOT)),))) == OK
+    for name in list(world.hosts)[1:]:
+        world.meet(name, "n0")
+    until_voters(world, "n0", "n3", "n4", limit=3 * NODE_TIMEOUT)
+    world.until_served(2 * NODE_TIMEOUT)
