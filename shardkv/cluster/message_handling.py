@@ -53,7 +53,6 @@ from .failover.manual_failover import receive_mfstart, receive_paused, receive_s
 from .failover.primary_watch import primary_answered, receive_alert
 from .failover.resignation import receive_leave, receive_resignation
 from .leases.confirmation import is_confirmed
-from .leases.write_lease import distrusts
 from .liveness.addresses import learn_own_address, receive_wrong_answer, relocate, update_address, update_from_pong
 from .liveness.failure_detection import receive_fail, trust, trust_elected
 from .liveness.gossip import absorb, apply_forgotten, compose, forgotten, ping
@@ -79,6 +78,7 @@ from .topology.nodes import FAILING, HANDSHAKE, MASTER, NOFAILOVER, SLAVE, Node
 from .voters.ballots import open_vote
 from .voters.changes import adopt_list, receive_voters_ack, receive_voters_request
 from .voters.leases import receive_lease_grant, receive_lease_request, repeat_lease_request
+from .voters.unlisted import distrusts
 
 if TYPE_CHECKING:
     from .core import Core

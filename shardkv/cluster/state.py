@@ -91,7 +91,7 @@ class Pacing:
 class Partners:
     """The nodes whose answers renew this primary's lease, and the view from which they were chosen.
 
-    Its rules are in ``write_lease.py``.
+    Its rules are in ``voters/unlisted.py``.
     """
 
     ids: dict[NodeId, None] = field(default_factory=dict)

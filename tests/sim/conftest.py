@@ -8,7 +8,11 @@ from ast import literal_eval
 import pytest
 from shardkv_testing.simulation.network import Cluster
 
+from shardkv.cluster.quorum.wishes import Wish
+
 NODE_TIMEOUT = 2.0
+#: Nodes with these settings look like those of the last release, so their cluster makes no voter list by itself.
+WITHOUT_LIST = {"wish": Wish.UNSPOKEN}
 
 
 @pytest.fixture(autouse=True)
@@ -29,6 +33,14 @@ def seed() -> int:
 def cluster(seed: int) -> Cluster:
     """Five primaries that know each other and share the slots."""
     world = Cluster(5, seed, node_timeout=NODE_TIMEOUT)
+    world.form()
+    return world
+
+
+@pytest.fixture
+def unlisted(seed: int) -> Cluster:
+    """The same without a voter list."""
+    world = Cluster(5, seed, node_timeout=NODE_TIMEOUT, **WITHOUT_LIST)
     world.form()
     return world
 

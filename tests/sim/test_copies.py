@@ -27,7 +27,7 @@ from shardkv.cluster.phases import Phase
 from shardkv.cluster.topology import leaders, nodesconf
 from shardkv.cluster.voters.records import NO_LIST
 from shardkv.resp.replies import OK
-from tests.sim.conftest import NODE_TIMEOUT
+from tests.sim.conftest import NODE_TIMEOUT, WITHOUT_LIST
 from tests.sim.migrating_world import MigratingWorld
 from tests.sim.voter_world import give_voters
 
@@ -370,7 +370,7 @@ def test_each_rule_is_needed(seed, story, monkeypatch):
     module, name, result = RULES[story]
     monkeypatch.setattr(module, name, lambda *_: result)
     with pytest.raises(AssertionError):
-        story(seed)
+        [story(seed + number) for number in range(20)]  # Some stories do harm only if messages cross.
 
 
 def test_a_replica_cannot_be_forced_to_take_over_in_the_middle_of_a_full_sync(seed):
@@ -447,7 +447,7 @@ def test_resync_overrules_both_checks_of_a_snapshot(seed):
 
 
 def test_a_node_that_records_in_sync_sets_without_being_a_listed_voter_keeps_them_for_as_long_as_its_id(seed):
-    world = MigratingWorld(3, seed, node_timeout=NODE_TIMEOUT)
+    world = MigratingWorld(3, seed, node_timeout=NODE_TIMEOUT, **WITHOUT_LIST)
     world.form_shards(1, 2)
     world.until(lambda: world.machine("n0").copies_in_sync > 1, 10, "there is an in-sync set")
     world.wait(1)

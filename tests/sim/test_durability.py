@@ -14,7 +14,7 @@ import pytest
 from shardkv.cluster.orders import DelSlots, Failover
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK
-from tests.sim.conftest import NODE_TIMEOUT
+from tests.sim.conftest import NODE_TIMEOUT, WITHOUT_LIST
 from tests.sim.disturbances import KEYS, disturb, faults
 from tests.sim.durable_world import DurableWorld
 from tests.sim.liveness import expect_service
@@ -82,7 +82,7 @@ def test_hundreds_of_histories_lose_nothing(seed: int, replicas: int) -> None:
 
 def test_an_elected_replica_without_the_last_writes_yields_to_a_node_whose_disk_has_them(seed: int) -> None:
     """All copies that have every answered write are killed, and the owner of the slots is none of them."""
-    world = DurableWorld(9, seed, syncs=True, node_timeout=NODE_TIMEOUT, validity_factor=10)
+    world = DurableWorld(9, seed, syncs=True, node_timeout=NODE_TIMEOUT, validity_factor=10, **WITHOUT_LIST)
     world.form_shards(3, 2)
     world.partition(["n1", "n2", "n3"], [name for name in world.hosts if name not in ("n1", "n2", "n3")])
     for value in range(1, 21):

@@ -9,7 +9,7 @@ from shardkv.cluster.orders import Failover
 from shardkv.cluster.topology.nodes import FAIL
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK
-from tests.sim.conftest import NODE_TIMEOUT
+from tests.sim.conftest import NODE_TIMEOUT, WITHOUT_LIST
 
 
 def primaries(world: Cluster) -> list[str]:
@@ -271,7 +271,8 @@ def test_force_does_without_the_primary_and_takeover_without_the_others(pairs: C
     assert isinstance(refusal, ReplyError)
     assert refusal.text == "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE"
     assert pairs.order("n3", Failover(force=True)) == OK
-    assert takeover(pairs, "n3") < 0.2
+    pairs.until(lambda: pairs.view("n3").me.slots, 0.2, "n3 is elected", 0.01)
+    assert takeover(pairs, "n3") < NODE_TIMEOUT + 0.2  # It waits for the lease of n0.
     pairs.crash("n1", "n2")
     assert pairs.order("n4", Failover(takeover=True)) == OK
     assert pairs.view("n4").me.slots
@@ -335,8 +336,10 @@ def test_replicas_of_several_dead_primaries_do_not_share_the_votes_for_ever(seed
 
 
 @pytest.mark.parametrize("phase", [0.0, 0.04, 0.08, 0.12, 0.16])
-def test_a_hung_primary_is_reported_within_a_tenth_of_the_node_timeout(pairs: Cluster, phase: float) -> None:
-    """Whenever it stops between two of its replica's pings."""
+def test_a_hung_primary_is_reported_within_a_tenth_of_the_node_timeout(seed: int, phase: float) -> None:
+    """Whenever it stops between two of its replica's pings. Listed voters notice that by themselves."""
+    pairs = Cluster(6, seed, node_timeout=NODE_TIMEOUT, **WITHOUT_LIST)
+    pairs.form_shards(3, 1)
     replica = pairs.hosts["n3"].machine
     pairs.wait(3 + phase)
     assert replica.steady

@@ -39,7 +39,9 @@ def test_a_node_that_is_cut_off_in_any_direction_is_marked_failed(cluster: Clust
     cluster.until(cluster.agreed, 8 * NODE_TIMEOUT, "all is well after the cut")
 
 
-def test_a_minority_stops_serving_and_never_marks_the_others_failed(cluster: Cluster) -> None:
+@pytest.mark.parametrize(("kind", "wait"), [("cluster", 0), ("unlisted", NODE_TIMEOUT)])
+def test_a_minority_stops_serving_and_never_marks_the_others_failed(request, kind: str, wait: float) -> None:
+    cluster = request.getfixturevalue(kind)
     cluster.partition(["n0", "n1"], ["n2", "n3", "n4"])
     cluster.wait(3 * NODE_TIMEOUT)
     assert [cluster.view(name).state for name in ("n0", "n1")] == ["fail", "fail"]
@@ -48,8 +50,8 @@ def test_a_minority_stops_serving_and_never_marks_the_others_failed(cluster: Clu
     healed = cluster.now
     cluster.heal()
     cluster.until(lambda: cluster.view("n0").state == "ok", 20, "n0 serves again")
-    # It waits before serving, since its slots may have been taken meanwhile.
-    assert cluster.now - healed >= NODE_TIMEOUT
+    # Without the voters' lease it waits before serving, since its slots may have been taken meanwhile.
+    assert cluster.now - healed >= wait
     cluster.until(cluster.agreed, 20, "all agree")
     cluster.check()
 

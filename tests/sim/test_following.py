@@ -134,6 +134,13 @@ def test_a_very_large_cluster_takes_a_subset_that_outlasts_a_failover(seed, monk
     assert all(line.count(",") < 3 for line in world.hosts["n0"].logs if line.startswith("Voters"))
 
 
+def test_a_node_that_meets_one_member_is_soon_known_to_all_whatever_the_node_timeout(seed):
+    world = formed(seed, node_timeout=600.0)
+    world.add("new", world.hosts["n0"].settings)
+    world.meet("new", "n4")
+    world.until(world.agreed, 6, "all know each other")
+
+
 # ---- following
 
 

@@ -1,6 +1,6 @@
 """Partitions that leave most primaries on both sides, because the sides disagree on who the primaries are.
 
-The in-sync sets survive them if a list of voters or most of all nodes record them, but not if most primaries do.
+The in-sync sets survive them if most listed voters or most of all nodes record them, but not if most primaries do.
 """
 
 from itertools import count
@@ -9,7 +9,7 @@ import pytest
 
 from shardkv.cluster.voters import acceptors
 from shardkv.resp.replies import OK
-from tests.sim.conftest import NODE_TIMEOUT
+from tests.sim.conftest import NODE_TIMEOUT, WITHOUT_LIST
 from tests.sim.migrating_world import MigratingWorld
 from tests.sim.operating import doubt, offer
 from tests.sim.rule_checks import expect
@@ -22,10 +22,11 @@ class World(MigratingWorld):
     """n0, n1 and n2 have slots, and the replicas n3, n4 and n5. n6 has no slots. Full coverage is not required."""
 
     def __init__(self, seed, voters):
-        super().__init__(7, seed, node_timeout=NODE_TIMEOUT, migration_barrier=9, require_full_coverage=False)
+        options = {"migration_barrier": 9, "require_full_coverage": False} | ({} if voters else WITHOUT_LIST)
+        super().__init__(7, seed, node_timeout=NODE_TIMEOUT, **options)
         self.numbers = count()
         self.form_shards(3, 1)
-        if voters:
+        if voters == "chosen":
             give_voters(self, "n0", "n1", "n2")
         self.until(lambda: self.machine("n0").copies_in_sync == 2, 10, "both copies are in sync")
         self.write_for(1)
@@ -87,7 +88,7 @@ STORIES = [
 ]
 
 
-@pytest.mark.parametrize("voters", [True, False], ids=["a list of voters", "all nodes"])
+@pytest.mark.parametrize("voters", ["chosen", "following", None])
 @pytest.mark.parametrize("story", STORIES)
 def test_no_write_is_lost(seed, story, voters):
     world = World(seed, voters)
@@ -97,7 +98,7 @@ def test_no_write_is_lost(seed, story, voters):
 
 @pytest.mark.parametrize("story", STORIES)
 def test_most_primaries_are_not_enough_to_record_a_set(seed, story, monkeypatch):
-    world = World(seed, voters=False)
+    world = World(seed, voters=None)
     monkeypatch.setattr(acceptors, "acceptors", lambda view: [node.id for node in view.nodes.values() if node.slots])
     story(world)
     with pytest.raises(Violation):

@@ -156,7 +156,8 @@ def test_late_answers_cause_no_further_lease_requests(seed):
     assert world.serving(0) == ["n0"]
 
 
-def test_a_link_whose_pings_wait_behind_published_messages_stays(cluster):
+def test_a_link_whose_pings_wait_behind_published_messages_stays(unlisted):
+    cluster = unlisted
     link = cluster.machine("n0")._core.peers[cluster.id("n1")].links.outbound
     cluster.drops = lambda sender, receiver, message: (sender, receiver) == ("n0", "n1") and isinstance(message, Ping)
     for _ in range(50):

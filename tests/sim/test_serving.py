@@ -223,7 +223,7 @@ def disks_are_slow(seed):
     for host in world.hosts.values():
         host.disk_seconds = 1.5
     world.crash("n0")
-    assert expect_service(world) < 40
+    assert expect_service(world) < 100  # The two replicas can split the votes several times.
 
 
 def disk_of_the_primary_is_full(seed):

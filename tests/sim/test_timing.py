@@ -3,8 +3,18 @@
 from itertools import pairwise
 
 import pytest
+from shardkv_testing.simulation.network import Cluster
 
-from shardkv.cluster.bus.messages import AuthAck, LeaseGrant, LeaseRequest, OffsetRequest, Ping, Pong, StepAside
+from shardkv.cluster.bus.messages import (
+    AuthAck,
+    LeaseGrant,
+    LeaseRequest,
+    OffsetRequest,
+    Ping,
+    Pong,
+    StepAside,
+    SyncRequest,
+)
 from shardkv.cluster.effects import Connect, Resolve, Send
 from shardkv.cluster.events import Received, Tick
 from shardkv.cluster.liveness import failure_detection, gossip
@@ -12,7 +22,7 @@ from shardkv.cluster.orders import AddSlots, DelSlots, SetSlotNode
 from shardkv.cluster.quorum import selection
 from shardkv.cluster.quorum.in_sync import Copy, CopyState
 from shardkv.cluster.topology.nodes import FAILING, PFAIL
-from tests.sim.conftest import NODE_TIMEOUT
+from tests.sim.conftest import NODE_TIMEOUT, WITHOUT_LIST
 from tests.sim.outages import faults
 from tests.sim.outages.world import OutageWorld
 from tests.sim.voter_world import one_shard
@@ -74,6 +84,9 @@ def test_a_primary_gives_its_replicas_time_to_reconnect_after_a_partition(seed, 
     faults.lose_data_port(world, "n0")
     for name in ("n1", "n2"):
         world._redial(name)
+    renewals = record(world, "n0", SyncRequest)
+    world.until(lambda: renewals, NODE_TIMEOUT, "it renews its lease", 0.01)
+    world.wait(0.01)
     world.partition(["n0"], ["n1"], ["n2"])
     world.wait(cut * NODE_TIMEOUT)
     world.heal()
@@ -149,7 +162,8 @@ def test_a_dead_peer_is_dialled_less_and_less_often(seed):
     assert pauses(dials) == pytest.approx([0.2, 0.4, 0.8, 1, 1], abs=0.02)
 
 
-def test_searches_for_a_missing_node_become_rare_but_go_on(strangers):
+def test_searches_for_a_missing_node_become_rare_but_go_on(seed):
+    strangers = Cluster(3, seed, node_timeout=NODE_TIMEOUT, **WITHOUT_LIST)
     strangers.form(["n0"])
     searches = record(strangers, "n0", Resolve)
     strangers.reconfigure("n0", seeds=(("seed", 17000),))

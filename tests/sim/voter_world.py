@@ -20,7 +20,12 @@ def give_voters(world: Cluster, *names: str, by: str = "n0", limit: float = 30) 
     """CLUSTER SETVOTERS. Returns the time until all running nodes go by that list."""
     ids = tuple(sorted(map(world.id, names)))
     assert world.order(by, SetVoters(ids)) == OK
-    return world.until(lambda: all(world.view(name).voter_list.ids == ids for name in world.up()), limit, "voters")
+
+    def are_known() -> bool:
+        lists = (world.view(name).voter_list for name in world.up())
+        return all(voters.is_chosen and voters.ids == ids for voters in lists)
+
+    return world.until(are_known, limit, "voters")
 
 
 class VoterWorld(Cluster):

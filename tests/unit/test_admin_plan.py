@@ -150,7 +150,8 @@ def test_the_files_of_new_nodes_have_the_planned_roles_and_the_released_slot_ran
     for place, text in zip(places, newborn_files(places, shards), strict=True):
         view = nodesconf.load(text)
         assert view.myself == place.id
-        assert set(view.voter_list.ids) == {voter.id for voter in made.voters}
+        assert view.voter_list.is_chosen == bool(made.voters)
+        assert set(view.voter_list.ids) == {each.id for each in made.voters or (p.member for p in made.primaries)}
         for number, primary in enumerate(made.primaries):
             first, end = SLOTS * number // shards, SLOTS * (number + 1) // shards
             assert view.nodes[primary.member.id].slots == bitmap_of_range(first, end - 1)

@@ -37,7 +37,7 @@ def remedy(finding: Finding, seen: Survey) -> Advice:
 
 
 def has_lost_most_voters(seen: Survey) -> bool:
-    """Whether the cluster has a list of voters, of which no majority answers."""
+    """Whether the cluster has chosen voters, of which no majority answers."""
     voters = [node for node in seen.nodes if node.votes]
     return bool(voters) and 2 * sum(node.failure is None for node in voters) <= len(voters)
 

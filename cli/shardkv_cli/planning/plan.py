@@ -31,7 +31,7 @@ from ..slots import SLOTS
 from ..survey.view import BUS_OFFSET
 from .placement import Placed, choose_apart, overlap
 
-#: So many primaries fail over by their own votes. Fewer need a voter list.
+#: So many primaries fail over by their own votes. Fewer need chosen voters.
 FEWEST_PRIMARIES = 3
 FEWEST_VOTERS = 3
 MOST_VOTERS = 5

@@ -31,7 +31,7 @@ class _ListedNode:
 
     line: NodeLine  #: in the view of the node that was asked first
     address: Address
-    votes: bool = field(default=False, kw_only=True)  #: it is on the cluster's voter list
+    votes: bool = field(default=False, kw_only=True)  #: an operator has chosen it as a voter
 
     @property
     def host(self) -> str:
@@ -252,7 +252,7 @@ def address_of(node: NodeReport) -> Address:
 
 
 def voters_of(seen: Survey) -> list[NodeReport]:
-    """The nodes on the voter list, or without one, the primaries with slots."""
+    """The chosen voters, or if there are none, the primaries with slots."""
     return [node for node in seen.nodes if node.votes] or [node for node in seen.nodes if node.line.slots]
 
 

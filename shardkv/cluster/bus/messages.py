@@ -152,7 +152,7 @@ class Pong:
     recognised: bool = True
     clock: float = 0.0
     distrusts: bool = False
-    """The reply must not extend the receiver's lease (``write_lease.py``)."""
+    """The reply must not extend the receiver's lease (``voters/unlisted.py``)."""
     later_leader: tuple[str, Leader] | None = None
     """The receiver's shard and its leader, if the ping has named an earlier one."""
     open_vote: int = 0

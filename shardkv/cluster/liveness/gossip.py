@@ -76,13 +76,13 @@ def report_suspicion(core: Core, node: Node) -> None:
 
 
 def ping_random_peer(core: Core) -> None:
-    """Of five random nodes, ping the one with the oldest pong."""
+    """Of five random nodes, ping the one with the oldest pong that may lack news."""
     oldest: Peer | None = None
     for _ in range(5 if core.bus.ids else 0):
         peer = core.peers[core.bus.ids[int(core.rng.random() * len(core.bus.ids))]]
         if not peer.links.is_up or peer.pings.unanswered_since or core.view.nodes[peer.id].flags & HANDSHAKE:
             continue
-        if oldest is None or peer.pings.pong_received < oldest.pings.pong_received:
+        if has_news_for(core, peer) and (oldest is None or peer.pings.pong_received < oldest.pings.pong_received):
             oldest = peer
     if oldest is not None:
         ping(core, oldest)

@@ -6,9 +6,10 @@ rescheduled if there is nothing to do. A thousand idle peers cost nothing.
 
 With a node timeout T, the rules are these:
 
-- A node pings a peer that it watches (``watching.py``) and that has not answered any node for T/2. Unless it relies
-  on voters, it also pings one of five random peers now and then. A primary pings a voter that has not answered its last
-  lease request, and a voter pings a primary whose next request is overdue.
+- A node pings a peer that it watches (``watching.py``) and that has not answered any node for T/2. A primary pings a
+  voter that has not answered its last lease request, and a voter pings a primary whose next request is overdue.
+- Unless it relies on chosen voters, it also tells its news to one of five random peers each second. Redis's tools
+  introduce a new node to only one member, and expect gossip to do the rest.
 - It replaces a link older than 0.75 T on which nothing has arrived for T/2 since an unanswered ping. What the peer
   sends on its own link says nothing about this one. The bus finds the dead links on which no pings travel.
 - It gives up a dial after T, or earlier if the peer has opened a link of its own. It dials a peer that it does not
@@ -27,7 +28,6 @@ count, and its lateness is added (``stalls.py``).
 from heapq import heappop
 from typing import TYPE_CHECKING
 
-from ..leases.write_lease import partners
 from ..peers import Peer
 from ..retries import next_renewal, on_beat
 from ..timing import (
@@ -42,6 +42,7 @@ from ..timing import (
     SLOW_ANSWER,
 )
 from ..topology.nodes import FAILING, HANDSHAKE, NOADDR, Node
+from ..voters.unlisted import partners
 from .failure_detection import suspect
 from .gossip import has_news_for, may_gossip, ping, ping_random_peer, ping_without_gossip, report_suspicion
 from .pacing import request_dial, take_turn
@@ -63,7 +64,7 @@ def tend(core: Core) -> None:
     choose_watched(core)
     if core.now >= core.bus.next_random_ping:
         core.bus.next_random_ping = (core.now // HOUSEKEEPING + 1) * HOUSEKEEPING
-        if not core.relies_on_voters:
+        if core.view.voter_list.follows or not core.relies_on_voters:
             ping_random_peer(core)
     agenda = core.bus.agenda
     while agenda and agenda[0][0] <= core.now:

@@ -33,7 +33,7 @@ from .nodes import (
 
 type State = Literal["ok", "fail"]
 
-_FOUND_OUT = ("me", "my_shard_primary", "owners", "assigned", "size", "majority_of_nodes", "shard_mates", "_replicas")
+_FOUND_OUT = ("me", "my_shard_primary", "owners", "assigned", "size", "shard_mates", "_replicas")
 """The cached properties that are computed from the nodes."""
 
 _MANY = 100
@@ -141,11 +141,6 @@ class ClusterView:
     def quorum(self) -> int:
         """The majority of the voters, failed ones included."""
         return (len(self.voter_list.ids) or self.size) // 2 + 1
-
-    @cached_property
-    def majority_of_nodes(self) -> int:
-        """The majority of all nodes, failed ones included."""
-        return sum(not node.flags & HANDSHAKE for node in self.nodes.values()) // 2 + 1
 
     @property
     def is_acceptor(self) -> bool:

@@ -1,8 +1,9 @@
 """The voters are the nodes that count for a majority.
 
-Without a voter list, the voters are the primaries with slots, as in Redis Cluster. A cluster of one or two shards then
-cannot fail over. With a list, any primary, replica or witness (a primary without slots) can be a voter. Failure
-reports, elections and write leases count only the voters, and so does ``durability quorum`` (``acceptors.py``).
+By default the voter list follows the primaries with slots, which are the voters of Redis Cluster (``following.py``).
+A cluster of one or two shards then cannot fail over. An operator can choose any primaries, replicas or witnesses
+(primaries without slots) instead. Failure reports, elections and write leases count only the voters, and so does
+``durability quorum`` (``acceptors.py``). ``unlisted.py`` has the rules of a cluster that has no list yet.
 
 Any two majorities of one list have at least one voter in common. The guarantees follow from that:
 

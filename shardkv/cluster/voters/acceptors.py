@@ -20,8 +20,9 @@ list that follows the primaries does without that, because it must serve whereve
 from collections.abc import Collection, Container, Mapping
 from typing import TYPE_CHECKING
 
-from ..topology.nodes import FAILING, HANDSHAKE, NodeId
+from ..topology.nodes import FAILING, NodeId
 from .records import ALL_NODES, SWITCHING, VOTERS
+from .unlisted import all_nodes
 
 if TYPE_CHECKING:
     from ..topology.view import ClusterView
@@ -31,7 +32,7 @@ def acceptors(view: ClusterView) -> Collection[NodeId]:
     """Return the acceptors, failed ones included."""
     if view.voter_list.acceptors == VOTERS:
         return view.voter_list.ids
-    return [node.id for node in view.nodes.values() if not node.flags & HANDSHAKE]
+    return all_nodes(view)
 
 
 def reached_by_majority(view: ClusterView, values: Mapping[NodeId, float]) -> float:

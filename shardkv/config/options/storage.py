@@ -91,7 +91,7 @@ class Durability(Table, title="durability"):
         "local",
         "When a write is acknowledged: once this node has it, or (quorum) once it would survive the failure or "
         "isolation of a node. quorum needs cluster mode, and all nodes must have it. Unless it is given, it is quorum "
-        "in a cluster with a list of voters.",
+        "in a cluster.",
         scope=EQUAL,
         derivable=True,
     )

@@ -7,7 +7,9 @@ A large life draws 3 to 24 nodes, the durability, the voters and the options. Sl
 faults overlap, shards are added and emptied, voters and nodes are replaced, and failed nodes return with their old
 files.
 
-With voters or quorum, at most one node may take writes for a slot after any event. After each round the cluster must
+Half of all lives have default options, with a list of voters that follows the primaries and a derived durability.
+
+With a list or quorum, at most one node may take writes for a slot after any event. After each round the cluster must
 heal by itself, with every node in its shard. It must have every acknowledged write, except, without quorum, those that
 had not reached a new primary. A failure prints how to replay it.
 
