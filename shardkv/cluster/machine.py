@@ -48,7 +48,7 @@ from shardkv.errors import ReplyError
 from shardkv.resp.replies import Reply
 
 from .admin.administration import known, perform
-from .bus.messages import COUNTER_NAMES, Header, Pong
+from .bus.messages import COUNTER_NAMES, Header, Ping, Pong
 from .busy import is_busy, receive_hint
 from .clients.publishing import count_dropped
 from .clients.replica_reads import ask_offset, lag_deadline, readable_until
@@ -435,8 +435,10 @@ class ClusterMachine:
 
     def _reconfigure(self, settings: Settings) -> None:
         core = self._core
-        before, core.settings = core.settings, settings
+        before, core.settings, me = core.settings, settings, core.view.me
         self._announce_self()
+        if (me.location, me.hostname, me.flags) != (core.view.me.location, core.view.me.hostname, core.view.me.flags):
+            core.broadcast(Ping(core.header, briefly=True))  # Nodes take an address only from a ping or its answer.
         has_new_ports = (before.endpoint_port, before.replica_port) != (settings.endpoint_port, settings.replica_port)
         has_new_ports |= before.metrics_port != settings.metrics_port
         has_new_hints = 0 < before.hint_chains < settings.hint_chains  # A slow request may precede the next message.

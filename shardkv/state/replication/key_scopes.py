@@ -37,7 +37,7 @@ _READ_FURTHER: Final = frozenset({"sort_ro", "eval_ro", "evalsha_ro", "fcall_ro"
 #: Commands whose replies do not depend on the data.
 _REVEAL_NOTHING: Final = frozenset(
     {"ping", "echo", "time", "auth", "hello", "select", "readonly", "readwrite", "asking", "quit"}
-    | {"multi", "discard", "watch", "unwatch", "replconf", "psync"}
+    | {"multi", "discard", "watch", "unwatch", "replconf", "psync", "cluster|failover"}
     | {"client|id", "client|getname", "client|setname", "client|setinfo", "client|capa"}
 )
 #: Commands of the replication stream that change no key.

@@ -64,10 +64,12 @@ def test_a_pipeline_stops_while_the_replica_stands_still_and_then_continues(wait
 
 
 def test_a_stopped_pipeline_is_disconnected_when_its_primary_loses_the_majority():
-    with Cluster(shards=1, replicas=1, durability="quorum", appendonly="yes", cluster_node_timeout=4000) as cluster:
-        primary, replica = cluster.nodes
-        replica.pause()
+    with Cluster(shards=1, replicas=2, durability="quorum", appendonly="yes", cluster_node_timeout=4000) as cluster:
+        primary, *replicas = cluster.nodes
+        for replica in replicas:
+            replica.pause()
         with loading(primary) as loader:
             assert loader.hung_up(30)
-            replica.resume()
+            for replica in replicas:
+                replica.resume()
             wait_for(lambda: "loader" not in primary.request("CLIENT", "LIST"), 30, "the loader's session has ended")

@@ -140,7 +140,7 @@ def test_a_write_waits_for_a_replica_until_that_is_voted_out(shard: tuple[Server
 
 
 @pytest.mark.usefixtures("shard")
-def test_without_a_majority_of_nodes_keys_are_refused_until_there_is_one(world: World) -> None:
+def test_without_a_majority_of_voters_keys_are_refused_until_there_is_one(world: World) -> None:
     primaries, replicas = zip(*(world.shard_of(tag) for tag in ("a", "b", "c")), strict=True)
 
     def answer(*words: str) -> object:
@@ -153,8 +153,9 @@ def test_without_a_majority_of_nodes_keys_are_refused_until_there_is_one(world: 
 
     assert answer("CONFIG", "SET", "repl-ping-replica-period", "1") == "OK"  # A ping without an answer is no write.
     size = answer("DBSIZE")  # After this reply no write is in doubt, which would get DBSIZE refused.
-    for replica in replicas:
-        replica.pause()
+    others = (*replicas, primaries[0], primaries[2])
+    for node in others:
+        node.pause()
     try:
         wait_for(lambda: is_refused(answer("GET", "{b}name")), 60, "reads are refused")
         assert answer("DBSIZE") == size
@@ -172,8 +173,8 @@ def test_without_a_majority_of_nodes_keys_are_refused_until_there_is_one(world: 
             assert is_refused(answer(*words))
         assert answer("CONFIG", "SET", "cluster-allow-reads-when-down", "no", "repl-ping-replica-period", "10") == "OK"
     finally:
-        for replica in replicas:
-            replica.resume()
+        for node in others:
+            node.resume()
     wait_for(lambda: answer("SET", "{b}name", "eve") == "OK", 60, "writes are taken again")
     wait_for(world.settled, 60, "the cluster is whole")
 
