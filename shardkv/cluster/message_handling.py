@@ -260,8 +260,7 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
             ping(core, peer)
     elif isinstance(message, Pong) and is_outbound(link):
         _answered(core, peer, message)
-        if core.relies_on_voters:
-            update_from_pong(core, peer, header)
+        update_from_pong(core, peer, header)
     if header is not peer.arrivals.known_header or core.view.identity is not peer.arrivals.known_in:
         _learn(core, peer, header, link)
     absorb(core, core.view.nodes[peer.id], message.gossip)

@@ -141,6 +141,15 @@ def test_a_node_that_meets_one_member_is_soon_known_to_all_whatever_the_node_tim
     world.until(world.agreed, 6, "all know each other")
 
 
+def test_primaries_that_never_ping_each_other_know_the_ports_that_they_announce(seed):
+    world = World(2, seed, node_timeout=600.0)
+    world.reconfigure("n1", announce_port=7001)
+    world.form()
+    assert world.view("n0").nodes[world.id("n1")].port == 7001
+    world.reconfigure("n1", announce_port=7002)
+    world.until(lambda: world.view("n0").nodes[world.id("n1")].port == 7002, 0.1, "n0 knows the new port")
+
+
 # ---- following
 
 

@@ -14,6 +14,8 @@ from ...resp.replies import Reply, Verbatim
 from ...state.context import Context
 from ...state.late_modules import describe
 from ...state.ports import ClusterPort
+from ...state.replication.held_replies import mark_replies
+from ...state.replication.key_scopes import keys_in, revealed_by
 from ...state.sharding import slot_maps
 
 _STALE = Flags.STALE
@@ -45,8 +47,9 @@ def after_persisting(ctx: Context, reply: Reply, *, done: bool = False, taken: i
 
     def send_reply() -> None:
         if session.blocked is blocked is not None:
-            refused = taken & ~port.machine.view.me.slots
+            refused, before = taken & ~port.machine.view.me.slots, len(session.out)
             ctx.observers.waiting.end(session, ReplyError("ERR Target node is not a master") if refused else reply)
+            mark_replies(session.out, before, keys_in([blocked.words], ctx.commands.look_up, revealed_by))
 
     port.when_taken(taken, lambda: send_reply() if port.persisted else port.when_persisted(send_reply))
     return pending

@@ -19,7 +19,9 @@ def formed():
     with ExitStack() as stack:
         nodes = [stack.enter_context(Node(cluster_enabled="yes", cluster_node_timeout=3000)) for _ in range(6)]
         redis_cli("--cluster", "create", *addresses(nodes), "--cluster-replicas", 1, "--cluster-yes")
-        wait_for(lambda: all(b"durability_copies_in_sync:2" in ask(node, "INFO", "replication") for node in nodes[:3]), 60)
+        wait_for(
+            lambda: all(b"durability_copies_in_sync:2" in ask(node, "INFO", "replication") for node in nodes[:3]), 60
+        )
         until_voters(nodes, nodes[:3])
         for node, key in zip(nodes, KEYS, strict=False):
             wait_for(lambda: ask(node, "SET", key, "kept"), 30)  # noqa: B023
