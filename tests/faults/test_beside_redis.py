@@ -58,6 +58,9 @@ class Side:
                     return True
         return False
 
+    def is_in_sync(self):
+        return all(b"durability_in_sync:1" in ask(node, "INFO", "replication") for node in self.nodes[self.shards :])
+
     def has_only_copies_that_are_behind(self, shard):
         return all(b"durability_in_sync:0" in ask(node, "INFO", "replication") for node in self.running(shard))
 
@@ -76,7 +79,7 @@ def test_shardkv_serves_wherever_redis_does(seed):
     with ExitStack() as stack:
         clusters = [stack.enter_context(any_cluster(kind, shards, replicas, **OPTIONS)) for kind in (Node, Redis88)]
         ours, theirs = (Side(cluster, shards) for cluster in clusters)
-        wait_for(lambda: all(b"durability_in_sync:1" in ask(node, "INFO", "replication") for node in ours.nodes), 60)
+        wait_for(ours.is_in_sync, 60)
         for side in (ours, theirs):
             stack.callback(lambda side=side: side.take("return", [n for n, how in side.down.items() if how != "kill"]))
         for _ in range(4):

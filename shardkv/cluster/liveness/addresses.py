@@ -37,8 +37,8 @@ def update_address(core: Core, peer: Peer, event: Received, header: Header) -> N
 
 
 def update_from_pong(core: Core, peer: Peer, header: Header) -> None:
-    """Take a peer's client ports, and the IP address that it announces, from its answer. Once the cluster has its voters,
-    that peer may never ping this node."""
+    """Take a peer's client ports, and the IP address that it announces, from its answer. Once the cluster has its
+    voters, that peer may never ping this node."""
     node = core.view.nodes[peer.id]
     there = (header.ip or node.ip, header.port, header.tls_port, node.bus_port)
     if there != (node.ip, node.port, node.tls_port, node.bus_port) and valid_address(*there):

@@ -23,6 +23,7 @@ class Deployment:
     shares_hosts: bool = False
     loses_files: bool = False  #: its faults are older disks and resets
     derives: bool = False  #: its nodes are given no option that they can derive
+    is_formed_by_redis_cli: bool = False
 
     @property
     def hosts(self) -> tuple[str, ...]:
@@ -42,6 +43,7 @@ DEPLOYMENTS: Final = {
     ),
     "files": Deployment(1, 2, {"durability": "quorum", "min_replicas_to_write": 1}, "endpoint-port", loses_files=True),
     "defaults": Deployment(1, 2, entrance="endpoint-port", derives=True),
+    "redis-cli": Deployment(3, 1, _SINGLE_ENDPOINT, derives=True, is_formed_by_redis_cli=True),
     "disk": Deployment(3, 0, _SINGLE_ENDPOINT),
 }
 
@@ -63,6 +65,9 @@ class Deployed(World):
 
     def create(self, addresses: list[str]) -> None:
         """See ``World``."""
+        if self.deployment.is_formed_by_redis_cli:
+            super().create(addresses)
+            return
         done = run_admin("create-cluster", *addresses, "--replicas", self.deployment.replicas, "--yes")
         assert done.returncode == 0, done.stdout + done.stderr
 

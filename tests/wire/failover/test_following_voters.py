@@ -1,6 +1,7 @@
 """A cluster that redis-cli has formed from nodes with default options has voters that follow its primaries."""
 
 from contextlib import ExitStack
+from functools import partial
 
 import pytest
 
@@ -24,7 +25,7 @@ def formed():
         )
         until_voters(nodes, nodes[:3])
         for node, key in zip(nodes, KEYS, strict=False):
-            wait_for(lambda: ask(node, "SET", key, "kept"), 30)  # noqa: B023
+            wait_for(partial(ask, node, "SET", key, "kept"), 30)
         yield nodes[:3], [next(each for each in nodes[3:] if ask(each, "ROLE")[2] == node.port) for node in nodes[:3]]
 
 
