@@ -142,10 +142,12 @@ def has_quorum(ctx: Context, session: Session, command: Command, words: list[byt
 def _is_spared(ctx: Context, session: Session, command: Command, words: list[bytes]) -> bool:
     """Whether a request may run although the quorum is not met. A read may be stale if the operator allows that, or if
     it can show only the names and the number of keys. Scripts and the reads of modules can show values without naming a
-    key."""
+    key. A primary without replicas cannot be replaced, so an operator may flush it, which CLUSTER RESET needs."""
     if not (command.is_write or command.runs_script or command.flags & Flags.READONLY or command.name == "exec"):
         return True
     acks, keys = ctx.replication.quorum_acks, keys_in([words], ctx.commands.look_up, revealed_by)
+    if command.name in ("flushall", "flushdb") and (cluster := ctx.sharding.cluster) is not None:
+        return acks.order.allows_stale_reads and not cluster.machine.view.shard_mates
     if acks.allows_read(keys, ctx.time.stopwatch()):
         return True
     shows_values = command.keys or command.runs_script or command.module or command.name == "exec"

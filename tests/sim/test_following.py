@@ -196,8 +196,16 @@ def test_another_primary_makes_the_change_if_the_first_cannot(seed, monkeypatch)
     world = formed(seed)
     first = min(map(world.id, ("n3", "n1", "n2")))
     monkeypatch.setattr(following, "is_confirmed", lambda core: core.view.myself != first)
-    assert world.order("n3", Failover()) == OK
+    world.crash("n0")
+    until_promoted(world, "n3")
     assert until_voters(world, "n3", "n1", "n2", limit=NODE_TIMEOUT + 1) > NODE_TIMEOUT
+
+
+def test_the_former_primary_makes_it_if_no_primary_can(seed, monkeypatch):
+    world = formed(seed, shards=1, node_timeout=15.0)
+    monkeypatch.setattr(following, "is_confirmed", lambda core: False)
+    assert world.order("n1", Failover()) == OK
+    until_voters(world, "n1", limit=2)
 
 
 @pytest.mark.parametrize("shards", [1, 2, 3])
@@ -349,6 +357,20 @@ def test_an_ordinary_move_of_slots_forces_nothing(seed):
         assert world.order(name, SetSlotNode(0, world.id("n3"), 0)) == OK
     world.wait(5 * NODE_TIMEOUT)
     expect(world.view("n0").voter_list.ids == before.ids, "the minority has changed the voters")
+
+
+def test_a_node_that_has_forgotten_its_cluster_does_not_bring_its_voters_into_another(seed):
+    world = World(5, seed)
+    world.meddled = True  # Two clusters own the same slots.
+    world.introduce(["n0", "n1"], ["n0"])
+    world.introduce(["n2", "n3", "n4"])
+    world.wait(3)
+    assert world.view("n1").voter_list.ids == (world.id("n0"),)
+    world.crash("n0")
+    assert world.order("n1", ForgetNode(world.id("n0"))) == OK
+    assert world.view("n1").voter_list == NO_LIST
+    world.meet("n1", "n2")
+    until_voters(world, "n2", "n3", "n4", limit=3)
 
 
 def test_nodes_that_were_reset_form_a_new_cluster(seed):

@@ -5,6 +5,7 @@ because the two sides of a partition can disagree on who the primaries are (``te
 list follows them by the steps of ``changes.py``. If most of its voters fail before it has followed, the cluster stops.
 
 The primary with the smallest ID makes the changes. Each of the others waits a node timeout more than the one before it.
+A former primary that is still on the list steps in after a second, because it may be waiting to stop.
 
 An operator can bring Redis Cluster back without a majority: by CLUSTER FAILOVER TAKEOVER, by forgetting the lost
 primaries, or by assigning their slots to others. After such a command, a node forces the list as soon as Redis Cluster
@@ -19,8 +20,9 @@ from ..leases.confirmation import is_confirmed
 from ..quorum.wishes import Wish
 from ..timing import ANNOUNCE_DELAY, RECHECK, SLOW_ANSWER
 from ..topology.nodes import ALL_SLOTS, FAILING, NodeId
-from .changes import force_list, pursue
+from .changes import abandon_change, force_list, pursue
 from .primaries import primaries_as_voters
+from .records import NO_LIST
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -29,8 +31,11 @@ if TYPE_CHECKING:
 def follow_primaries(core: Core) -> None:
     """Compare the list with the primaries a moment after the view has changed, and for as long as the two differ."""
     state, view = core.as_id.following, core.view
-    is_concerned = view.me.slots or state.may_force or core.as_id.change is not None
-    if view.voter_list.is_chosen or not (is_concerned and (core.peers or view.voter_list.ids)):
+    if view.voter_list.follows and not (core.peers or view.me.slots):
+        _put_list_aside(core)
+    voters = core.view.voter_list
+    is_concerned = view.me.slots or view.myself in voters.ids or state.may_force or core.as_id.change is not None
+    if voters.is_chosen or not (is_concerned and (core.peers or voters.ids)):
         state.due = state.differs_since = inf
         return
     if state.seen is not view.identity:
@@ -39,11 +44,18 @@ def follow_primaries(core: Core) -> None:
         _compare(core)
 
 
+def _put_list_aside(core: Core) -> None:
+    """A node without slots that has forgotten all others has left its cluster, as by a soft reset. It must not bring
+    those voters into its next one."""
+    abandon_change(core)
+    core.set_view(core.view.but(voter_list=NO_LIST, voters_before_reset=core.view.voter_list), is_reset=True)
+
+
 def _compare(core: Core) -> None:
     state, voters, wanted = core.as_id.following, core.view.voter_list, primaries_as_voters(core.view)
     if not wanted or (wanted == voters.ids and voters.step and core.as_id.change is None):
-        state.due = state.differs_since = inf
         state.may_force &= not _reaches_most(core, voters.ids)
+        state.due, state.differs_since = core.now + RECHECK if state.may_force else inf, inf
         return
     state.due, state.differs_since = core.now + RECHECK, min(state.differs_since, core.now)
     if not _reaches_most(core, wanted):
@@ -59,14 +71,14 @@ def _compare(core: Core) -> None:
 
 def _has_turn(core: Core, wanted: tuple[NodeId, ...]) -> bool:
     """Whether this node should begin a change. A cluster that is being formed may be about to get more primaries."""
-    view = core.view
-    if view.myself not in wanted or not is_confirmed(core):
-        return False
+    view, waited = core.view, core.now - core.as_id.following.differs_since
     if view.voter_list.ids and not view.voter_list.step and core.now < core.voters_change_until:
         return False
+    if view.myself not in wanted:
+        return view.myself in view.voter_list.ids and waited >= SLOW_ANSWER and _has_heard_all(core)
     rank = sum(node < view.myself and _reaches(core, node) for node in wanted)
     patience = 0.0 if view.voter_list.ids or view.assigned == ALL_SLOTS else SLOW_ANSWER
-    return core.now >= core.as_id.following.differs_since + rank * core.settings.node_timeout + patience
+    return is_confirmed(core) and waited >= rank * core.settings.node_timeout + patience
 
 
 def _is_formed(core: Core) -> bool:

@@ -75,6 +75,17 @@ def test_takeover_is_enough_after_the_loss_of_all_primaries(formed):
     until_voters(replicas, replicas)
 
 
+def test_the_survivor_of_a_cluster_without_replicas_can_be_flushed_and_reset(cluster_nodes):
+    survivor, *lost = nodes = cluster_nodes(3, appendonly="yes", cluster_node_timeout=2000)
+    redis_cli("--cluster", "create", *addresses(nodes), "--cluster-yes")
+    wait_for(lambda: b"durability_copies_in_sync:1" in ask(survivor, "INFO", "replication"), 60)
+    wait_for(partial(ask, survivor, "SET", "b", 1), 30)
+    for node in lost:
+        node.kill()
+    wait_for(lambda: b"durability_state:refusing" in ask(survivor, "INFO", "replication"), 30)
+    assert [ask(survivor, "FLUSHALL"), ask(survivor, "DBSIZE"), ask(survivor, "CLUSTER", "RESET")] == ["OK", 0, "OK"]
+
+
 def test_recover_continues_with_one_shard_and_two_replicas(formed):
     primaries, replicas = formed
     survivors = [*replicas[:2], primaries[2]]
