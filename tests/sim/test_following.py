@@ -305,6 +305,14 @@ def test_takeover_on_each_replica_is_enough(seed, shards, pause):
     until_voters(world, *names[shards:])
 
 
+def test_takeover_does_not_wait_for_the_lease_of_a_primary_that_has_just_failed(seed):
+    world = formed(seed, node_timeout=15.0)
+    world.crash("n0")
+    assert world.order("n3", Failover(takeover=True)) == OK
+    world.until_served(0.5)
+    until_voters(world, "n3", "n1", "n2")
+
+
 def test_takeover_in_a_minority_of_the_shards_does_not_replace_the_other_primaries(seed):
     world = formed(seed)
     before = world.view("n3").voter_list

@@ -67,6 +67,11 @@ class Promises:
         if promise is not None and promise.node == node and epoch > promise.epoch:
             del self._by_shard[shard]
 
+    def break_for(self, shard: str, node: NodeId) -> None:
+        """Forget a promise that stands in the way of a node, although its holder may still rely on it."""
+        if shard in self._by_shard and self._by_shard[shard].node != node:
+            del self._by_shard[shard]
+
     def take_back_all(self, node: NodeId) -> None:
         """Forget the promises that this node has made to itself, because it needs no lease any more."""
         self._by_shard = {shard: promise for shard, promise in self._by_shard.items() if promise.node != node}

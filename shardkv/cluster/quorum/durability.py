@@ -226,12 +226,21 @@ def _note(core: Core, shard: str, leader: NodeId, request: SyncRequest) -> bool:
         if core.view.is_acceptor:
             core.back(shard, leader, request.lease)
         return True
+    if request.forced and ballot >= noted.ballot:
+        yield_to_takeover(core, shard, leader)
     reason = _refusal(core, shard, noted, leader, request)
     if reason:
         core.log("verbose", f"{leader} may not lead its shard in epoch {request.term}: {reason}")
         return False
     core.set_view(core.view.noting(shard, noted.led_by(*ballot)))
     return True
+
+
+def yield_to_takeover(core: Core, shard: str, leader: NodeId) -> None:
+    """Unless an operator has chosen the voters, TAKEOVER works at once, as in Redis Cluster. If the former leader still
+    runs, it can answer stale reads until its lease ends."""
+    if core.view.voter_list.follows:
+        core.promises.break_for(shard, leader)
 
 
 def _refusal(core: Core, shard: str, noted: InSync, leader: NodeId, request: SyncRequest) -> str:

@@ -16,7 +16,7 @@ from ..retries import next_attempt, next_renewal
 from ..timing import GATHERING, INSTANT, RENEWAL
 from ..topology.nodes import FAILING
 from ..voters.acceptors import acceptors
-from .durability import evidence, guarding_set, learn, promise_against
+from .durability import evidence, guarding_set, learn, promise_against, yield_to_takeover
 from .in_sync import Copy, InSync
 from .lease import (
     count_answer,
@@ -62,6 +62,7 @@ def take_over(core: Core) -> None:
     """Record that the operator has promoted this node regardless of its data."""
     _resign(core, core.now)
     core.as_primary.leadership.forced = True
+    yield_to_takeover(core, core.view.me.shard_id, core.view.myself)
 
 
 def lead_shard(core: Core) -> None:
