@@ -12,6 +12,7 @@ from .failover.replica_staleness import ReplicaStaleness
 from .failover.state import Tail, Votes, Watch
 from .quorum.state import Backing, Leadership, Selection, Standbys
 from .state import Partners
+from .topology.nodes import NodeId
 from .voters.state import Change, Following, Leases
 
 
@@ -56,8 +57,10 @@ class AsId:
 
     votes: Votes = field(default_factory=Votes)
     change: Change | None = None
+    proposer: NodeId | None = None
+    """The node that has asked this one to confirm the present voter list."""
     unconfirmed: tuple[int, VotersRequest] | None = None
-    """The link and the request of a proposer that waits for this node to confirm the present voter list."""
+    """The link and the request of that node, until it has its answer."""
     following: Following = field(default_factory=Following)
     may_lack_records: bool = False
     """A stranger has named this node as a voter, and only its handshakes can still explain that (``identity.py``)."""

@@ -93,6 +93,8 @@ class Pings:
     """When the last answered ping was sent. This node could reach the peer at that time."""
     backed: float = 0.0
     """The same for the answers in which the peer counted this node as a working primary."""
+    is_recognised: bool = False
+    """Whether the peer knew this node when it last answered."""
     seen_alive: float = 0.0
     """When the peer last answered a node that watches it, according to gossip. It may have failed since."""
     clock_offset: float | None = None
@@ -133,7 +135,7 @@ class Pings:
 
     def record_pong(self, pong: Pong, now: float) -> None:
         """Record the answer to the oldest unanswered ping."""
-        self.pong_received = now
+        self.pong_received, self.is_recognised = now, pong.recognised
         if self.unanswered_since and pong.clock:
             self.clock_offset = self.unanswered_since - pong.clock
         self.acked = self.unanswered_since or self.acked

@@ -60,8 +60,8 @@ def formed(seed, shards=3, replicas=1, **settings):
     world = World(shards * (1 + replicas), seed, **settings)
     world.form_shards(shards, replicas)
     until_voters(world, *list(world.hosts)[:shards])
-    world.until(lambda: all(world.machine(name).is_in_sync for name in world.hosts), 10, "all copies are in sync")
     assert all(host.settings.quorum for host in world.hosts.values())
+    world.until(lambda: all(world.machine(name).is_in_sync for name in world.hosts), 10, "all copies are in sync")
     return world
 
 
@@ -206,6 +206,15 @@ def test_the_former_primary_makes_it_if_no_primary_can(seed, monkeypatch):
     monkeypatch.setattr(following, "is_confirmed", lambda core: False)
     assert world.order("n1", Failover()) == OK
     until_voters(world, "n1", limit=2)
+
+
+def test_a_change_goes_on_at_once_if_its_proposer_stops_in_the_middle(seed):
+    world = formed(seed, shards=5, node_timeout=15.0)
+    assert world.order("n5", Failover()) == OK
+    world.until(lambda: not any(world.view(name).voter_list.step for name in world.hosts), 1, "a step begins", 0.001)
+    world.crash(next(name for name in world.hosts if world.machine(name)._core.as_id.change))
+    epoch = world.view("n9").voter_list.epoch
+    world.until(lambda: world.view("n9").voter_list.epoch > epoch, 0.5, "another node has begun a change")
 
 
 @pytest.mark.parametrize("shards", [1, 2, 3])

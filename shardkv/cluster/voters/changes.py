@@ -55,7 +55,8 @@ def adopt_list(core: Core, voters: VoterList) -> None:
     if voters.acceptors == VOTERS != core.view.voter_list.acceptors:
         core.log("notice", "In-sync sets are now recorded by the voters.")
     core.set_view(core.view.but(voter_list=voters))
-    core.voters_change_until, core.as_id.unconfirmed = _step_deadline(core), None
+    core.voters_change_until = _step_deadline(core)
+    core.as_id.proposer = core.as_id.unconfirmed = None
     ask_anew(core)
     core.election.withdraw()
     core.as_primary.leases.renew_at(core.now)
@@ -281,7 +282,7 @@ def receive_voters_request(core: Core, proposer: Peer, request: VotersRequest, l
     elif theirs.version == core.view.voter_list.version:
         for shard, noted in request.records or ():
             learn(core, shard, noted)
-        core.as_id.unconfirmed = link, request
+        core.as_id.proposer, core.as_id.unconfirmed = proposer.id, (link, request)
 
 
 def confirm_list(core: Core) -> None:

@@ -72,13 +72,20 @@ def _compare(core: Core) -> None:
 def _has_turn(core: Core, wanted: tuple[NodeId, ...]) -> bool:
     """Whether this node should begin a change. A cluster that is being formed may be about to get more primaries."""
     view, waited = core.view, core.now - core.as_id.following.differs_since
-    if view.voter_list.ids and not view.voter_list.step and core.now < core.voters_change_until:
+    if _is_being_changed(core):
         return False
     if view.myself not in wanted:
         return view.myself in view.voter_list.ids and waited >= SLOW_ANSWER and _has_heard_all(core)
     rank = sum(node < view.myself and _reaches(core, node) for node in wanted)
     patience = 0.0 if view.voter_list.ids or view.assigned == ALL_SLOTS else SLOW_ANSWER
     return is_confirmed(core) and waited >= rank * core.settings.node_timeout + patience
+
+
+def _is_being_changed(core: Core) -> bool:
+    """Whether another node is in the middle of a step, and has not stopped since."""
+    voters, proposer = core.view.voter_list, core.as_id.proposer
+    is_unfinished = bool(voters.ids) and not voters.step and core.now < core.voters_change_until
+    return is_unfinished and (proposer is None or _reaches(core, proposer))
 
 
 def _is_formed(core: Core) -> bool:
@@ -89,7 +96,7 @@ def _is_formed(core: Core) -> bool:
     return (
         _has_heard_all(core)
         and all(peer.announced.wish is not Wish.UNSPOKEN for peer in peers)
-        and all(peer.links.inbound is not None for peer in owners)
+        and all(peer.pings.is_recognised or peer.links.inbound is not None for peer in owners)
     )
 
 
