@@ -82,7 +82,8 @@ def test_keys_that_have_expired_do_not_make_an_old_snapshot_newer():
         primary.kill()
         primary.restart()
         wait_for(lambda: is_linked([primary]), 40)
-        assert wait_for(lambda: replica.request("GET", "{b}1"), 20) == "1"
+        wait_for(lambda: "cluster_state:ok" in replica.request("CLUSTER", "INFO"), 20)
+        assert replica.request("GET", "{b}1") == "1"
 
 
 def test_a_replica_does_not_copy_a_new_node_at_the_address_of_its_primary():
