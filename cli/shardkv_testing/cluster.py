@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING, Any, Final, Self
 
 from shardkv_cli.planning.newborn import Place, newborn_files
 from shardkv_cli.planning.single_endpoint import SINGLE_ENDPOINT
 
 from shardkv.cluster.topology.node_lines import NodeFields
+from shardkv.cluster.voters.records import VOTERS_MAX
 from shardkv.errors import ReplyError
 from shardkv.keyspace.slots import SLOT_COUNT
 
@@ -74,6 +75,11 @@ class ClusterServer(Server):
         """Whether it reports owning a slot. During a handover no node may."""
         line = self.line()
         return line.is_primary and line.has(slot)
+
+
+def _have_followed(node: ClusterServer, owners: Collection[str]) -> bool:
+    voters = node.request("CLUSTER", "VOTERS")
+    return sum(voter in owners for voter in voters) == len(voters) == min(len(owners), VOTERS_MAX)
 
 
 class Cluster(Started):
@@ -234,7 +240,8 @@ class Cluster(Started):
 
     def is_ok(self) -> bool:
         """Whether all running nodes report ok and agree on the slot owners, the owners are running, and every replica
-        is connected to its primary and could take over on request."""
+        is connected to its primary and could take over on request. Voters that follow the primaries must have done so,
+        or the next fault could stop the cluster."""
         tables, running = set(), {node.id for node in self.nodes if not node.ended}
         try:
             for node in self.nodes:
@@ -249,7 +256,10 @@ class Cluster(Started):
                     return False
                 if facts.get("durability_in_sync") == "0" and facts.get("durability_standby") != "1":
                     return False
-                tables.add(frozenset((line.id, line.slots) for line in lines if line.slots))
+                owners = {line.id: line.slots for line in lines if line.slots}
+                if facts.get("cluster_voters_follow_primaries") == "1" and not _have_followed(node, owners):
+                    return False
+                tables.add(frozenset(owners.items()))
         except OSError, ReplyError:
             return False
         return len(tables) == 1 and all(owner in running for owner, _ in tables.pop())

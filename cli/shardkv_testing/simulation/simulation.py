@@ -7,6 +7,7 @@ from typing import Final
 from shardkv.cluster.effects import Log
 from shardkv.cluster.orders import AdminCommand, Failover, SetSlotImporting, SetSlotMigrating, SetSlotNode
 from shardkv.cluster.topology.nodes import FAIL
+from shardkv.cluster.voters.primaries import primaries_as_voters
 from shardkv.errors import ReplyError
 
 from ..keys import slot_of
@@ -72,9 +73,13 @@ class Simulation:
 
     @property
     def is_ok(self) -> bool:
-        """Whether all running nodes serve clients and agree on the slot owners, and those owners are running."""
+        """Whether all running nodes serve clients and agree on the slot owners, and those owners are running. Voters
+        that follow the primaries must have done so."""
         running = {self._world.id(name): name for name in self._world.up()}
         if not running or not self._world.agreed():
+            return False
+        views = map(self._world.view, running.values())
+        if any(view.voter_list.follows and view.voter_list.ids != primaries_as_voters(view) for view in views):
             return False
         known = self._world.view(next(iter(running.values()))).nodes.values()
         return all(node.id in running for node in known if node.slots)

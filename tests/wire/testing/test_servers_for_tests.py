@@ -107,6 +107,14 @@ def test_a_cluster_survives_what_is_done_to_it(cluster: shardkv.Cluster) -> None
     assert not cluster.wipe()
 
 
+def test_a_second_primary_may_be_killed_as_soon_as_the_cluster_is_ok() -> None:
+    with shardkv.Cluster() as cluster:
+        for key in "ab":
+            cluster.kill_primary_of(key)
+            cluster.wait_until_ok()
+        assert cluster.primary_of("b").request("SET", "b", 1) == "OK"
+
+
 def test_a_partition_has_two_sides_until_it_heals(cluster: shardkv.Cluster) -> None:
     client: Any = cluster.client()
     client.set("a", 1)
@@ -121,7 +129,8 @@ def test_a_partition_has_two_sides_until_it_heals(cluster: shardkv.Cluster) -> N
         return False
 
     wait_for(refuses, 10, "the cut-off primary stops serving")
-    wait_for(lambda: any(node.is_primary and node.shard == alone.shard for node in cluster.nodes if node is not alone))
+    mates = [node for node in cluster.nodes if node.shard == alone.shard and node is not alone]
+    wait_for(lambda: any(node.is_primary and node.facts()["cluster_state"] == "ok" for node in mates))
     assert client.set("a", 3)
     cluster.heal()
     cluster.wait_until_ok()
