@@ -76,6 +76,7 @@ def _shape(words: list[bytes], raw: bytes) -> bytes:
     if sub == b"info":
         raw = re.sub(rb"cluster_(stats_messages_\w+|current_epoch|my_epoch):\d+\r\n", rb"", raw)
         raw = re.sub(rb"cluster_slot_migration_\w+:\d+\r\n", rb"", raw)  # counters that Redis has had since 8.4
+        raw = re.sub(rb"cluster_voters\w*:\d+\r\n", rb"", raw)  # Redis has no list of voters.
         return re.sub(rb"^([$=])\d+", rb"\1", raw)
     if sub in (b"nodes", b"replicas", b"slaves"):
         raw = re.sub(rb" \d+ \d+ \d+ (dis)?connected", rb" ping pong epoch \1connected", raw)
