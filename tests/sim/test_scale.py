@@ -14,6 +14,7 @@ from shardkv_testing.simulation.network import START, Cluster
 
 from shardkv.cluster.bus.messages import Message
 from shardkv.cluster.bus.wire import BUS
+from tests.sim.conftest import WITHOUT_LIST
 from tests.sim.outages import search
 
 TIMEOUT = 15.0
@@ -81,7 +82,7 @@ def test_a_node_has_no_more_to_do_than_in_redis_however_many_there_are(seed: int
 
 @pytest.mark.extended
 def test_a_packet_gossips_about_a_tenth_of_the_nodes(seed: int) -> None:
-    world = Cluster(60, seed, node_timeout=TIMEOUT)
+    world = Cluster(60, seed, node_timeout=TIMEOUT, **WITHOUT_LIST)  # With voters, only news cause gossip.
     world.form()
     told: list[int] = []
 

@@ -74,7 +74,7 @@ def _shape(words: list[bytes], raw: bytes) -> bytes:
     """Remove times and counters from replies that describe nodes."""
     sub = words[1].lower() if words[0].lower() == b"cluster" and len(words) > 1 else b""
     if sub == b"info":
-        raw = re.sub(rb"cluster_(stats_messages_\w+|current_epoch|my_epoch):\d+\r\n", rb"", raw)
+        raw = re.sub(rb"cluster_(stats_messages_[\w-]+|current_epoch|my_epoch):\d+\r\n", rb"", raw)
         raw = re.sub(rb"cluster_slot_migration_\w+:\d+\r\n", rb"", raw)  # counters that Redis has had since 8.4
         raw = re.sub(rb"cluster_voters\w*:\d+\r\n", rb"", raw)  # Redis has no list of voters.
         return re.sub(rb"^([$=])\d+", rb"\1", raw)
@@ -153,6 +153,11 @@ def _serves(node: Server) -> bool:
         return b"cluster_state:ok" in client.must("CLUSTER", "INFO")
 
 
+def _has_voters(node: Server) -> bool:
+    with node.client() as client:
+        return b"cluster_voters_record_sets:1" in client.must("CLUSTER", "INFO")
+
+
 def _knows_both(node: Server) -> bool:
     with node.client() as client:
         table = client.must("CLUSTER", "NODES")
@@ -187,4 +192,5 @@ def two_of_each(other: type[Server], **options: OptionValue) -> Iterator[tuple[S
         for side in sides:
             for node in side.nodes.values():
                 wait_for(lambda node=node: _knows_both(node) and _serves(node))  # type: ignore[misc]  # mypy cannot infer it
+        wait_for(lambda: all(map(_has_voters, sides[0].nodes.values())), 30)
         yield sides[0], sides[1]
