@@ -100,7 +100,7 @@ def _forget(core: Core, order: ForgetNode) -> Reply:
         raise ReplyError("ERR I tried hard but I can't forget myself...")
     if node == core.view.me.primary:
         raise ReplyError("ERR Can't forget my master!")
-    if core.view.voter_list.is_chosen and node in core.view.voter_list.ids:
+    if node in core.view.voter_list.chosen_ids:
         raise ReplyError("ERR Can't forget a voter. Remove it with CLUSTER SETVOTERS first")
     ban(core, node, core.settings.forget_ttl)
     return OK

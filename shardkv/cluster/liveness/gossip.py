@@ -220,8 +220,7 @@ def is_banned(core: Core, node: NodeId) -> bool:
 def apply_forgotten(core: Core, pairs: tuple[tuple[NodeId, float], ...]) -> None:
     """Forget the nodes that a peer has forgotten, except this node, its primary and chosen voters. The longest ban
     counts for all nodes, so that none lets a node in which another would make it forget again."""
-    voters = core.view.voter_list
-    kept = (core.view.myself, core.view.me.primary, *(voters.ids if voters.is_chosen else ()))
+    kept = (core.view.myself, core.view.me.primary, *core.view.voter_list.chosen_ids)
     for node, seconds in pairs:
         if node in kept or not valid_id(node) or not 0 < seconds <= LONGEST_BAN:
             continue

@@ -86,6 +86,4 @@ def _waits_for_the_tool(core: Core) -> bool:
     would be wasted. But it would take a voter without slots and replicas for a witness, and leave it without data."""
     view = core.view
     is_alone = all(node.failing for node in view.replicas_of(view.myself))
-    return core.settings.changes_hosts and not (
-        is_alone and view.voter_list.is_chosen and view.myself in view.voter_list.ids
-    )
+    return core.settings.changes_hosts and not (is_alone and view.myself in view.voter_list.chosen_ids)

@@ -99,7 +99,7 @@ def set_voters(core: Core, order: SetVoters) -> Reply:
     elif len(view.reachable_voters()) < view.quorum:
         raise ReplyError("ERR Most of the present voters are not reachable. If they are lost for good, use FORCE")
     else:
-        is_reached = view.voter_list.is_chosen and goal == view.voter_list.ids
+        is_reached = goal == view.voter_list.chosen_ids
         core.as_id.change = None if is_reached else Change(goal, _step_deadline(core), view.voter_list)
     return OK
 

@@ -30,7 +30,12 @@ class VoterList(NamedTuple):
     @property
     def is_chosen(self) -> bool:
         """Whether an operator has chosen these voters."""
-        return bool(self.ids) and not self.follows
+        return bool(self.chosen_ids)
+
+    @property
+    def chosen_ids(self) -> tuple[NodeId, ...]:
+        """The voters that an operator has chosen. There are none if the list follows the primaries."""
+        return () if self.follows else self.ids
 
     @property
     def version(self) -> tuple[int, int, tuple[NodeId, ...], int]:

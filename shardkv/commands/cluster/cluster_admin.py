@@ -191,8 +191,7 @@ def cluster_meet(ctx: Context, words: list[bytes]) -> Reply:
 def cluster_forget(ctx: Context, node: bytes) -> Reply:
     """Removes a node from the node table and bans it for cluster-blacklist-ttl seconds."""
     view, identity = cluster_port(ctx).machine.view, _text(node)
-    is_chosen = view.voter_list.is_chosen and identity in view.voter_list.ids
-    if is_chosen and identity not in (view.myself, view.me.primary) and not ctx.inside:
+    if identity in view.voter_list.chosen_ids and identity not in (view.myself, view.me.primary) and not ctx.inside:
         return _forget_voter(ctx, identity)
     return _order(ctx, orders.ForgetNode(identity))
 
