@@ -36,13 +36,18 @@ def test_writes_go_on_soon_after_a_primary_was_killed_and_none_is_lost() -> None
         load, began, ended = tell(world, kill_a_primary)
         assert load.lost() == dict.fromkeys(load.lost(), 0)
         assert load.shards[0].longest_pause(began, ended) < RESUMED
-        # A manual failover also loses nothing, and is nearly instant.
-        load, began, ended = tell(world, order_a_failover)
-        assert sum(load.lost().values()) == 0
-        assert load.shards[0].longest_pause(began, ended) < NODE_TIMEOUT_MS / 1000
         # Nor is anything lost if a primary restarts empty at once: its replica has the data.
         load, began, ended = tell(world, restart_empty)
         assert sum(load.lost().values()) == 0
+
+
+@pytest.mark.extended
+def test_a_manual_failover_loses_nothing_and_waits_for_no_lease() -> None:
+    """The node timeout is longer than any wait of this test."""
+    with World(Node, cluster_node_timeout=600_000) as world:
+        for _ in range(2):
+            load, _, _ = tell(world, order_a_failover)
+            assert sum(load.lost().values()) == 0
 
 
 @pytest.mark.long
