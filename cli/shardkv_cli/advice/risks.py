@@ -187,7 +187,7 @@ def _crowded_voters(seen: Survey, domains: Sequence[_Domain]) -> Iterator[Risk]:
 def _crowded_nodes(seen: Survey, domains: Sequence[_Domain]) -> Iterator[Risk]:
     """Quorum durability needs a majority of all nodes, unless the voters alone record the in-sync sets."""
     members = [node for node in seen.nodes if node.line.joined]
-    if any(node.quorum and node.line.slots and not node.voters_record_sets for node in seen.answering):
+    if any(node.needs_most_nodes and node.line.slots for node in seen.answering):
         for domain in (domain for domain in domains if 2 * len(domain.ids) >= len(members)):
             nodes = domain.among(members)
             text = (

@@ -177,7 +177,7 @@ def _require_service(seen: Survey) -> None:
     lost = [node for node in seen.nodes if node.failure is not None]
     if owner := next((node for node in lost if node.line.slots), None):
         raise Failure(f"the slots {show_ranges(owner.line.slots)} are not served. {for_lost_node(seen, owner)}")
-    needs_most_nodes = any(node.quorum and not node.voters_record_sets for node in seen.answering)
+    needs_most_nodes = any(node.needs_most_nodes for node in seen.answering)
     if has_lost_most_voters(seen) or (needs_most_nodes and 2 * len(lost) >= len(seen.nodes)):
         raise Failure(f"too many nodes are down. {for_lost_node(seen, lost[0])}")
 

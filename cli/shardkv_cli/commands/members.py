@@ -383,7 +383,7 @@ async def remove_from_cluster(
             if alone and await client.number("DBSIZE"):
                 raise Failure(f"{leaving.address} still holds keys of slots that are no longer its own; not reset")
             # A soft reset would keep its records of in-sync sets, which are of no use now.
-            await reset(client, "HARD" if leaving.quorum and not leaving.voters_record_sets else "SOFT")
+            await reset(client, "HARD" if leaving.needs_most_nodes else "SOFT")
 
 
 async def forget_everywhere(seen: Survey, node_id: str, access: Access) -> None:

@@ -149,6 +149,11 @@ class AnsweringNode(_ListedNode):
         )
 
     @property
+    def needs_most_nodes(self) -> bool:
+        """Whether its quorum durability needs a majority of all nodes, and not only of the voters."""
+        return self.quorum and not self.voters_record_sets
+
+    @property
     def is_unconfirmed(self) -> bool:
         """Whether it is a primary that another node may have replaced. Waiting for replicas does not count."""
         is_waiting = self.phase in (Phase.COMPARING, Phase.AWAITING_LEASE, Phase.AWAITING_LEADERSHIP, Phase.GIVEN_UP)
