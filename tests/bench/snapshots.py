@@ -7,7 +7,8 @@ import shutil
 import time
 from collections.abc import Callable, Iterator
 from functools import partial
-from itertools import islice
+from itertools import chain, islice
+from statistics import median
 from typing import Final
 
 from shardkv.persist.aof.marks import written_mark
@@ -27,6 +28,8 @@ KEYS: Final = 500_000
 #: Of the large collections of one type; with fewer, the time of a start would hide that of loading.
 ELEMENTS: Final = 2_000_000
 KEYS_IN_BACKGROUND: Final = 1_000_000
+#: The slowest request of a single save mostly shows the machine's other load, so the figure is the median of this many.
+SAVES: Final = 21
 _LETTERS: Final = "abcdefghijklmnopqrstuvwxyz"
 _DUMP: Final = "dump.rdb"
 _LOG: Final = "appendonlydir"
@@ -155,9 +158,12 @@ def figures(plan: Plan) -> Iterator[Figure]:
     with Node(**SETTINGS, enable_debug_command="yes") as node, node.client(timeout=120) as client:
         rng, count = random.Random(1), plan.size(KEYS_IN_BACKGROUND)
         client.must("DEBUG", "POPULATE", count)
-        quiet = _times(client, rng, count, lambda asked: asked < 20_000)
-        client.must("BGSAVE")
-        saving = _times(client, rng, count, lambda n: n % 200 or not n or info_field(node, "rdb_bgsave_in_progress"))
-    for name, times, most in (("at rest", quiet, None), ("during BGSAVE", saving, MOST_MS)):
-        yield Figure(f"p99.9 of requests {name}", "ms", sorted(times)[len(times) * 999 // 1000], most=most)
-        yield Figure(f"the slowest request {name}", "ms", max(times))
+        times, quiet, saving = partial(_times, client, rng, count), [], []
+        for _ in range(SAVES):
+            quiet.append(times(lambda asked: asked < 2000))
+            client.must("BGSAVE")
+            saving.append(times(lambda n: n % 200 or not n or info_field(node, "rdb_bgsave_in_progress")))
+    for name, runs, most in (("at rest", quiet, None), ("during BGSAVE", saving, MOST_MS)):
+        ordered = sorted(chain.from_iterable(runs))
+        yield Figure(f"p99.9 of requests {name}", "ms", ordered[len(ordered) * 999 // 1000], most=most)
+        yield Figure(f"the slowest request {name}", "ms", median(map(max, runs)))
