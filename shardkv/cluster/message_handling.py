@@ -77,6 +77,7 @@ from .topology.leaders import has_left, later_leader, learn_leader, receive_corr
 from .topology.nodes import FAILING, HANDSHAKE, MASTER, NOFAILOVER, SLAVE, Node
 from .voters.ballots import open_vote
 from .voters.changes import adopt_list, receive_voters_ack, receive_voters_request
+from .voters.following import is_foreign
 from .voters.leases import receive_lease_grant, receive_lease_request, repeat_lease_request
 from .voters.unlisted import distrusts
 
@@ -213,7 +214,7 @@ def _learn_epoch_and_voters(core: Core, header: Header) -> None:
     learn_current_epoch(core, header)
     if core.view.voters_before_reset.ids:
         resume_voting(core, header)
-    if header.voters > core.view.voter_list:
+    if header.voters > core.view.voter_list and not is_foreign(core.view, header.voters):
         adopt_list(core, header.voters)
 
 

@@ -9,6 +9,7 @@ from shardkv.cluster.orders import (
     DelSlots,
     Failover,
     ForgetNode,
+    Replicate,
     ResetNode,
     SetSlotNode,
     SetVoters,
@@ -322,11 +323,22 @@ def test_takeover_does_not_wait_for_the_lease_of_a_primary_that_has_just_failed(
     until_voters(world, "n3", "n1", "n2")
 
 
-def test_takeover_in_a_minority_of_the_shards_does_not_replace_the_other_primaries(seed):
+@pytest.mark.parametrize("shards", [1, 3])
+def test_takeover_waits_only_a_second_for_voters_that_are_frozen(seed, shards):
+    world = formed(seed, shards, node_timeout=15.0)
+    for frozen in range(shards // 2 + 1):
+        world.freeze(f"n{frozen}", 60)
+    for frozen in range(shards // 2 + 1):
+        assert world.order(f"n{frozen + shards}", Failover(takeover=True)) == OK
+    world.until_served(2, keys=(0,))
+
+
+@pytest.mark.parametrize("pause", [0, 0.6, 2 * NODE_TIMEOUT])
+def test_takeover_in_a_minority_of_the_shards_does_not_replace_the_other_primaries(seed, pause):
     world = formed(seed)
     before = world.view("n3").voter_list
     world.partition(["n0", "n1", "n2"], ["n3", "n4", "n5"])
-    world.wait(2 * NODE_TIMEOUT)
+    world.wait(pause)
     assert world.order("n3", Failover(takeover=True)) == OK
     world.wait(5 * NODE_TIMEOUT)
     assert world.view("n3").voter_list == before
@@ -388,6 +400,34 @@ def test_a_node_that_has_forgotten_its_cluster_does_not_bring_its_voters_into_an
     assert world.view("n1").voter_list == NO_LIST
     world.meet("n1", "n2")
     until_voters(world, "n2", "n3", "n4", limit=3)
+
+
+def test_nor_does_an_empty_primary_with_its_replica(seed):
+    world = World(7, seed)
+    world.meddled = True
+    world.introduce(["n0", "n1", "n2", "n3"], ["n0", "n1"])
+    world.wait(3)
+    assert world.order("n3", Replicate(world.id("n2"), empty=True)) == OK
+    world.introduce(["n4", "n5", "n6"])
+    world.wait(3)
+    world.crash("n0", "n1")
+    for name in "n2", "n3":
+        for lost in "n0", "n1":
+            assert world.order(name, ForgetNode(world.id(lost))) == OK
+    world.wait(NODE_TIMEOUT)
+    assert world.view("n2").voter_list == world.view("n3").voter_list == NO_LIST
+    world.meet("n2", "n4")
+    until_voters(world, "n4", "n5", "n6", limit=3 * NODE_TIMEOUT)
+
+
+def test_a_replica_that_was_down_when_quorum_was_turned_off_can_take_over(seed):
+    world = formed(seed)
+    world.crash("n3")
+    world.wait(NODE_TIMEOUT)
+    world.reconfigure("n0", wish=Wish.LOCAL)
+    world.wait(NODE_TIMEOUT)
+    world.restart("n3")
+    world.until(lambda: world.machine("n3").is_in_sync, 2 * NODE_TIMEOUT, "it knows that there is no set")
 
 
 def test_nodes_that_were_reset_form_a_new_cluster(seed):

@@ -17,12 +17,14 @@ from math import inf
 from typing import TYPE_CHECKING
 
 from ..leases.confirmation import is_confirmed
+from ..liveness.gossip import ping_without_gossip
 from ..quorum.wishes import Wish
 from ..timing import ANNOUNCE_DELAY, RECHECK, SLOW_ANSWER
 from ..topology.nodes import ALL_SLOTS, FAILING, NodeId
+from ..topology.view import ClusterView
 from .changes import abandon_change, force_list, pursue
 from .primaries import primaries_as_voters
-from .records import NO_LIST
+from .records import NO_LIST, VoterList
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -31,7 +33,7 @@ if TYPE_CHECKING:
 def follow_primaries(core: Core) -> None:
     """Compare the list with the primaries a moment after the view has changed, and for as long as the two differ."""
     state, view = core.as_id.following, core.view
-    if view.voter_list.follows and not (core.peers or view.me.slots):
+    if is_foreign(view, view.voter_list) or (view.voter_list.follows and not (core.peers or view.me.slots)):
         _put_list_aside(core)
     voters = core.view.voter_list
     is_concerned = view.me.slots or view.myself in voters.ids or state.may_force or core.as_id.change is not None
@@ -44,10 +46,16 @@ def follow_primaries(core: Core) -> None:
         _compare(core)
 
 
+def is_foreign(view: ClusterView, voters: VoterList) -> bool:
+    """Whether a list follows the primaries of a cluster of which this node knows neither a voter nor a slot."""
+    return voters.follows and not view.assigned and view.nodes.keys().isdisjoint(voters.ids)
+
+
 def _put_list_aside(core: Core) -> None:
-    """A node without slots that has forgotten all others has left its cluster, as by a soft reset. It must not bring
+    """A node without slots that has forgotten the others has left its cluster, as by a soft reset. It must not bring
     those voters into its next one."""
     abandon_change(core)
+    core.as_id.following.may_force = False
     core.set_view(core.view.but(voter_list=NO_LIST, voters_before_reset=core.view.voter_list), is_reset=True)
 
 
@@ -62,11 +70,32 @@ def _compare(core: Core) -> None:
         return
     if not voters.ids and not _is_formed(core):
         state.differs_since = inf
+    elif voters.ids and state.may_force and _has_outlived_voters(core, wanted):
+        force_list(core, wanted, follows=True)
     elif voters.ids and not _reaches_most(core, voters.ids):
-        if state.may_force and _has_heard_all(core):
-            force_list(core, wanted, follows=True)
+        return
     elif core.as_id.change is not None or _has_turn(core, wanted):
         pursue(core, wanted)
+
+
+def _has_outlived_voters(core: Core, wanted: tuple[NodeId, ...]) -> bool:
+    """Ping the voters and the primaries, and return whether most primaries answer although most voters do not. The link
+    to a node that is frozen or cut off stays up, so it shows neither."""
+    voters, answering, possible = core.view.voter_list.ids, {core.view.myself}, {core.view.myself}
+    for node in dict.fromkeys((*voters, *wanted)):
+        if node != core.view.myself and _reaches(core, node):
+            peer = core.peers[node]
+            if not peer.pings.unanswered_since:
+                ping_without_gossip(core, peer)
+            if core.now < peer.pings.unanswered_since + SLOW_ANSWER:
+                possible.add(node)
+            if core.now < peer.arrivals.last + SLOW_ANSWER / 2:
+                answering.add(node)
+    return _has_heard_all(core) and _are_most(answering, wanted) and not _are_most(possible | answering, voters)
+
+
+def _are_most(some: set[NodeId], nodes: Collection[NodeId]) -> bool:
+    return 2 * len(some.intersection(nodes)) > len(nodes)
 
 
 def _has_turn(core: Core, wanted: tuple[NodeId, ...]) -> bool:
@@ -113,7 +142,7 @@ def _reaches(core: Core, node: NodeId) -> bool:
 
 
 def _reaches_most(core: Core, nodes: Collection[NodeId]) -> bool:
-    return 2 * sum(_reaches(core, node) for node in nodes) > len(nodes)
+    return _are_most({node for node in nodes if _reaches(core, node)}, nodes)
 
 
 def is_about_to_leave(core: Core) -> bool:
