@@ -124,7 +124,7 @@ def test_of_equal_replicas_one_is_elected_without_a_split_vote(shards: Cluster) 
     shards.crash("n0")
     assert takeover(shards, "n3", "n6") <= NODE_TIMEOUT + 0.4
     shards.until(lambda: shards.agreed(shards.up()), 10, "all agree")
-    assert shards.view("n1").current_epoch == max(shards.view(name).me.config_epoch for name in shards.up())
+    assert sum("Starting a failover election" in line for host in shards.hosts.values() for line in host.logs) == 1
 
 
 def test_the_second_best_takes_over_when_the_best_is_dead_too(shards: Cluster) -> None:
