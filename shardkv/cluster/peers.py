@@ -129,6 +129,11 @@ class Pings:
         """Record that this handshake was answered, but cannot end yet."""
         self.put_off_at = now
 
+    def record_ping(self, now: float) -> None:
+        """Record that a ping was sent."""
+        self.last_sent = now
+        self.expect_answer(now)
+
     def expect_answer(self, now: float) -> None:
         """Count the peer's silence from now, unless an older ping is still unanswered."""
         self.unanswered_since = self.unanswered_since or now

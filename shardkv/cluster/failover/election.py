@@ -34,8 +34,8 @@ epoch. ``Peer.vote`` has the replica that it has chosen to replace that peer, fo
 from typing import TYPE_CHECKING
 
 from ..bus.messages import FORCEACK, AuthAck, AuthRequest, Fail, Header
+from ..bus.pings import ping_without_gossip
 from ..effects import Follow
-from ..liveness.gossip import ping_without_gossip
 from ..migration.slot_claims import announce, outranking_owner
 from ..migration.succession import inherit_slots, slot_state_of_shard
 from ..peers import Peer

@@ -11,7 +11,8 @@ has all of its primary's stream only looks whether its regular pings are answere
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Alert, Pong
-from ..liveness.gossip import ping, ping_without_gossip
+from ..bus.pings import ping_without_gossip
+from ..liveness.gossip import ping
 from ..peers import Peer
 from ..retries import next_renewal
 from ..topology.nodes import FAIL

@@ -9,8 +9,8 @@ No guarantee depends on this. The fetched writes were never acknowledged, so the
 
 from typing import TYPE_CHECKING
 
+from ..bus.pings import ping_without_gossip
 from ..effects import Fetch, Follow
-from ..liveness.gossip import ping_without_gossip
 from ..peers import Peer
 from ..quorum.durability import guarding_set
 from ..timing import TAIL_PATIENCE

@@ -31,16 +31,8 @@ def ping(core: Core, peer: Peer) -> None:
     meets = peer.pings.is_meeting and peer.pings.met_in_shard is None and peer.id not in core.view.meeting
     kind = Meet if meets else Ping
     core.send(peer.links.outbound, kind(core.header, compose(core, peer.id), forgotten(core)))
-    peer.pings.last_sent = peer.pings.last_gossip = core.now
-    peer.pings.expect_answer(core.now)
-
-
-def ping_without_gossip(core: Core, peer: Peer) -> None:
-    """Ping a peer without sending or requesting gossip."""
-    assert peer.links.outbound is not None
-    core.send(peer.links.outbound, Ping(core.header, briefly=True))
-    peer.pings.last_sent = core.now
-    peer.pings.expect_answer(core.now)
+    peer.pings.last_gossip = core.now
+    peer.pings.record_ping(core.now)
 
 
 def may_gossip(core: Core) -> bool:

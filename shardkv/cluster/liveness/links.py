@@ -28,6 +28,7 @@ count, and its lateness is added (``stalls.py``).
 from heapq import heappop
 from typing import TYPE_CHECKING
 
+from ..bus.pings import ping_without_gossip
 from ..peers import Peer
 from ..retries import next_renewal, on_beat
 from ..timing import (
@@ -44,7 +45,7 @@ from ..timing import (
 from ..topology.nodes import FAILING, HANDSHAKE, NOADDR, Node
 from ..voters.unlisted import partners
 from .failure_detection import suspect
-from .gossip import has_news_for, may_gossip, ping, ping_random_peer, ping_without_gossip, report_suspicion
+from .gossip import has_news_for, may_gossip, ping, ping_random_peer, report_suspicion
 from .pacing import request_dial, take_turn
 from .stalls import (
     measure_lateness,

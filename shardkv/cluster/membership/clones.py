@@ -9,8 +9,8 @@ connects again and repeats its requests, instead of waiting for answers that wil
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Duplicate
+from ..bus.pings import ping_without_gossip
 from ..events import Received, is_outbound
-from ..liveness.gossip import ping_without_gossip
 from ..peers import Peer
 from ..timing import LOG_INTERVAL, SILENCE, SLOW_ANSWER
 from ..topology.nodes import FAILING, NOADDR

@@ -16,8 +16,8 @@ identity, because an equal one may have been written before, at a lower offset.
 
 from typing import TYPE_CHECKING
 
+from ..bus.pings import ping_without_gossip
 from ..leases.write_lease import is_renewed_since
-from ..liveness.gossip import ping_without_gossip
 from ..peers import Peer
 from ..timing import RECHECK
 from ..topology.nodes import FAIL, MYSELF, UNKNOWN_YET

@@ -30,8 +30,8 @@ from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 
 from ..bus.messages import OfferOutcome, WithdrawOffer
+from ..bus.pings import ping_without_gossip
 from ..leases.confirmation import is_confirmed
-from ..liveness.gossip import ping_without_gossip
 from ..orders import DoubtSlots, GiveSlots, OfferSlots, WithdrawSlots
 from ..peers import Peer
 from ..phases import Phase

@@ -15,8 +15,8 @@ imports it again, even when the slot is empty (``ClusterView.disowned``).
 from typing import TYPE_CHECKING
 
 from ..bus.messages import UNCONFIRMED, Header, Pong
+from ..bus.pings import ping_without_gossip
 from ..leases.confirmation import is_confirmed
-from ..liveness.gossip import ping_without_gossip
 from ..topology.nodes import Node, bitmap_of, unpack_bitmap
 from ..topology.view import ClusterView
 from .losses import drop_slots, keep

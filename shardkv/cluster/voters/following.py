@@ -16,8 +16,8 @@ from collections.abc import Collection
 from math import inf
 from typing import TYPE_CHECKING
 
+from ..bus.pings import ping_without_gossip
 from ..leases.confirmation import is_confirmed
-from ..liveness.gossip import ping_without_gossip
 from ..quorum.wishes import Wish
 from ..timing import ANNOUNCE_DELAY, RECHECK, SLOW_ANSWER
 from ..topology.nodes import ALL_SLOTS, FAILING, NodeId
