@@ -71,7 +71,7 @@ from .migration.succession import learn_moves
 from .migration.taking import receive_withdrawal
 from .peers import Peer
 from .quorum.durability import receive_sync_request
-from .quorum.leading import receive_sync_ack, repeat_sync_request
+from .quorum.leading import receive_sync_ack, repeat_sync_request, tell_of_last_set
 from .timing import SLOW_ANSWER
 from .topology.leaders import has_left, later_leader, learn_leader, receive_correction
 from .topology.nodes import FAILING, HANDSHAKE, MASTER, NOFAILOVER, SLAVE, Node
@@ -212,9 +212,11 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
 
 def _learn_epoch_and_voters(core: Core, header: Header) -> None:
     learn_current_epoch(core, header)
+    if is_foreign(core.view, header.voters):
+        return
     if core.view.voters_before_reset.ids:
         resume_voting(core, header)
-    if header.voters > core.view.voter_list and not is_foreign(core.view, header.voters):
+    if header.voters > core.view.voter_list:
         adopt_list(core, header.voters)
 
 
@@ -285,6 +287,7 @@ def _answered(core: Core, peer: Peer, pong: Pong) -> None:
         peer.processes.accept(pong.header.process)
         repeat_lease_request(core, peer)
         repeat_sync_request(core, peer)
+        tell_of_last_set(core, peer)
         core.repeat_follow(peer.id)
         send_waiting(core, peer)
     if core.view.nodes[peer.id].flags & FAILING:

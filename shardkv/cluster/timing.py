@@ -43,6 +43,8 @@ QUICK_ANSWER: Final = 0.25
 """A healthy peer has answered by then, so the node tries another peer or address, or asks for a vote again."""
 INSIST: Final = 0.5
 """A request to pause or to take over is repeated this often, because it has no reply of its own."""
+JUST_HEARD: Final = 0.5
+"""A peer that was heard this recently is not behind a partition that has silenced others for ``SLOW_ANSWER``."""
 SLOW_ANSWER: Final = 1.0
 """Even a distant or busy peer has answered by then. The pauses between retries grow no further."""
 GIVE_UP: Final = 5.0

@@ -8,6 +8,7 @@ from shardkv.cluster.orders import (
     BumpEpoch,
     DelSlots,
     Failover,
+    FlushSlots,
     ForgetNode,
     Replicate,
     ResetNode,
@@ -333,6 +334,29 @@ def test_takeover_waits_only_a_second_for_voters_that_are_frozen(seed, shards):
     world.until_served(2, keys=(0,))
 
 
+def test_takeover_outlasts_a_restart_in_that_second(seed):
+    world = formed(seed, 1, node_timeout=15.0)
+    world.freeze("n0", 600)
+    assert world.order("n1", Failover(takeover=True)) == OK
+    world.wait(0.2)
+    world.crash("n1")
+    world.restart("n1")
+    world.until_served(60, keys=(0,))
+    assert not world.view("n1").may_force
+
+
+def test_a_node_that_returns_to_a_healthy_cluster_may_no_longer_force_the_list(seed):
+    world = formed(seed)
+    assert world.order("n3", Failover(takeover=True)) == OK
+    world.wait(0.03)
+    world.crash("n3")
+    world.wait(5 * NODE_TIMEOUT)
+    world.restart("n3")
+    assert world.view("n3").may_force
+    world.until(lambda: not world.view("n3").may_force, 5 * NODE_TIMEOUT, "the permission has ended")
+    assert not any("without the consent" in line for host in world.hosts.values() for line in host.logs)
+
+
 @pytest.mark.parametrize("pause", [0, 0.6, 2 * NODE_TIMEOUT])
 def test_takeover_in_a_minority_of_the_shards_does_not_replace_the_other_primaries(seed, pause):
     world = formed(seed)
@@ -418,6 +442,20 @@ def test_nor_does_an_empty_primary_with_its_replica(seed):
     assert world.view("n2").voter_list == world.view("n3").voter_list == NO_LIST
     world.meet("n2", "n4")
     until_voters(world, "n4", "n5", "n6", limit=3 * NODE_TIMEOUT)
+
+
+def test_nor_does_a_voter_that_has_given_up_its_slots(seed):
+    world = World(6, seed)
+    world.meddled = True
+    world.introduce(["n0", "n1", "n2"], ["n0", "n1"])
+    world.wait(3)
+    world.crash("n1")
+    assert world.order("n0", FlushSlots(empty=True)) == OK
+    for name in "n0", "n2":
+        assert world.order(name, ForgetNode(world.id("n1"))) == OK
+    assert world.order("n2", DelSlots(tuple(ranges_of(world.view("n2").assigned)))) == OK
+    world.wait(NODE_TIMEOUT)
+    assert world.view("n0").voter_list == world.view("n2").voter_list == NO_LIST
 
 
 def test_a_replica_that_was_down_when_quorum_was_turned_off_can_take_over(seed):

@@ -55,6 +55,7 @@ from ..orders import (
 from ..topology.nodes import ALL_SLOTS, FAILING, HANDSHAKE, Node, NodeId, bitmap_of_range, ranges_of
 from ..topology.view import ClusterView
 from ..voters.changes import abandon_change, set_voters
+from ..voters.following import allow_force
 from ..voters.records import NO_LIST
 
 if TYPE_CHECKING:
@@ -176,7 +177,7 @@ def _add_slots(core: Core, order: AddSlots) -> Reply:
         raise ReplyError("ERR A replica cannot own slots. Assign them to a master.")
     view = core.view.assign(core.view.myself, slots)
     core.set_view(view.but(importing={slot: node for slot, node in view.importing.items() if not slots >> slot & 1}))
-    core.as_id.following.allow_force()
+    allow_force(core)
     if view.voter_list.ids:  # Most nodes do not ping this one.
         announce_soon(core)
     return OK
@@ -184,7 +185,7 @@ def _add_slots(core: Core, order: AddSlots) -> Reply:
 
 def _del_slots(core: Core, order: DelSlots) -> Reply:
     core.set_view(core.view.unassign(_collect(core, order.ranges, adding=False)))
-    core.as_id.following.allow_force()
+    allow_force(core)
     return OK
 
 
@@ -244,7 +245,7 @@ def _set_slot_node(core: Core, order: SetSlotNode) -> Reply:
             f"ERR Can't assign hashslot {slot} to a different node while I still hold keys for this hash slot."
         )
     if had is None or view.nodes[had].flags & FAILING:
-        core.as_id.following.allow_force()
+        allow_force(core)
     if not order.keys:
         view = view.but(migrating=_less(view.migrating, slot))
     if owner.id == view.myself:

@@ -14,3 +14,9 @@ def ping_without_gossip(core: Core, peer: Peer) -> None:
     assert peer.links.outbound is not None
     core.send(peer.links.outbound, Ping(core.header, briefly=True))
     peer.pings.record_ping(core.now)
+
+
+def ping_unless_asked(core: Core, peer: Peer) -> None:
+    """Do so if the peer is connected, and has answered the last ping."""
+    if peer.links.is_up and not peer.pings.unanswered_since:
+        ping_without_gossip(core, peer)

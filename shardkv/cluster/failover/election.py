@@ -34,7 +34,7 @@ epoch. ``Peer.vote`` has the replica that it has chosen to replace that peer, fo
 from typing import TYPE_CHECKING
 
 from ..bus.messages import FORCEACK, AuthAck, AuthRequest, Fail, Header
-from ..bus.pings import ping_without_gossip
+from ..bus.pings import ping_unless_asked
 from ..effects import Follow
 from ..migration.slot_claims import announce, outranking_owner
 from ..migration.succession import inherit_slots, slot_state_of_shard
@@ -227,8 +227,8 @@ def _request(core: Core, candidacy: Candidacy) -> None:
             if proof is not None:
                 core.send_to(peer.id, proof)
             core.send_to(peer.id, message)
-            if core.now > candidacy.asked_at and peer.links.is_up and not peer.pings.unanswered_since:
-                ping_without_gossip(core, peer)
+            if core.now > candidacy.asked_at:
+                ping_unless_asked(core, peer)
     _count(core, candidacy)
 
 

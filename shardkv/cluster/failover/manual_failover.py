@@ -22,6 +22,7 @@ from ..quorum.selection import usable
 from ..timing import ELECTION_ROUND, INSIST, PAUSE_LIFE, SILENCE, STILL_PAUSED
 from ..topology.nodes import FAIL, NOFAILOVER, NodeId
 from ..voters.changes import drop_lost_voters
+from ..voters.following import allow_force
 from .copies import is_shard_empty, why_no_copy
 from .election import become_primary
 
@@ -57,7 +58,7 @@ def fail_over(core: Core, order: Failover) -> Reply:
     if order.takeover:
         core.log("notice", "Taking over the master (user request).")
         drop_lost_voters(core)
-        core.as_id.following.allow_force()
+        allow_force(core)
         bump_without_consensus(core)
         epoch = core.view.me.config_epoch or core.view.current_epoch
         reset_manual_failover(core)

@@ -11,7 +11,7 @@ has all of its primary's stream only looks whether its regular pings are answere
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Alert, Pong
-from ..bus.pings import ping_without_gossip
+from ..bus.pings import ping_unless_asked
 from ..liveness.gossip import ping
 from ..peers import Peer
 from ..retries import next_renewal
@@ -58,8 +58,7 @@ def watch(core: Core) -> None:
         core.as_replica.watch.alerted = False
         if relies_on_voters:
             return
-        if peer.links.is_up and not peer.pings.unanswered_since:
-            ping_without_gossip(core, peer)
+        ping_unless_asked(core, peer)
         if peer.pings.unanswered_since:
             core.as_replica.watch.due = late_at
         return

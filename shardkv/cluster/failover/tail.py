@@ -9,7 +9,7 @@ No guarantee depends on this. The fetched writes were never acknowledged, so the
 
 from typing import TYPE_CHECKING
 
-from ..bus.pings import ping_without_gossip
+from ..bus.pings import ping_unless_asked
 from ..effects import Fetch, Follow
 from ..peers import Peer
 from ..quorum.durability import guarding_set
@@ -46,8 +46,7 @@ def _ask_for_offsets(core: Core, siblings: list[Peer]) -> float | None:
         return None
     missing = [peer for peer in siblings if peer.pings.acked < since]
     for peer in missing:
-        if not peer.pings.unanswered_since:
-            ping_without_gossip(core, peer)
+        ping_unless_asked(core, peer)
     return answers_due if missing else None
 
 

@@ -14,6 +14,7 @@ from ..peers import Peer
 from ..timing import GOSSIP_PINGS, HOUSEKEEPING, QUICK_ANSWER, REPORT_LIFE, SLOW_ANSWER
 from ..topology.nodes import FAILING, HANDSHAKE, MASTER, MYSELF, NOADDR, PFAIL, SLAVE, UNKNOWN_YET, Node, NodeId
 from ..topology.summary import differing_groups, group_of
+from ..voters.following import allow_force
 from .addresses import relocate
 from .failure_detection import receive_fail_report
 
@@ -228,7 +229,7 @@ def ban(core: Core, node: NodeId, seconds: float) -> None:
     core.bus.forgotten[node] = core.now + seconds
     core.remove_nodes([node])
     if node in core.view.voter_list.ids:
-        core.as_id.following.allow_force()
+        allow_force(core)
 
 
 def lift_ban(core: Core, node: NodeId) -> None:

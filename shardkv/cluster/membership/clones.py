@@ -9,7 +9,7 @@ connects again and repeats its requests, instead of waiting for answers that wil
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Duplicate
-from ..bus.pings import ping_without_gossip
+from ..bus.pings import ping_unless_asked
 from ..events import Received, is_outbound
 from ..peers import Peer
 from ..timing import LOG_INTERVAL, SILENCE, SLOW_ANSWER
@@ -37,8 +37,7 @@ def admit_process(core: Core, event: Received) -> bool:
     is_linked = peer.links.is_up and peer.arrivals.answered_on == peer.links.outbound
     if node.flags & (FAILING | NOADDR) or not (is_linked or has_moved) or not _may_answer(core, peer):
         return True
-    if peer.links.is_up and not peer.pings.unanswered_since:
-        ping_without_gossip(core, peer)
+    ping_unless_asked(core, peer)
     if peer.pings.acked >= _first_heard(core, peer, header.process):
         _report(core, peer, event)
     else:

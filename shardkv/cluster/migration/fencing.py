@@ -16,7 +16,7 @@ identity, because an equal one may have been written before, at a lower offset.
 
 from typing import TYPE_CHECKING
 
-from ..bus.pings import ping_without_gossip
+from ..bus.pings import ping_unless_asked
 from ..leases.write_lease import is_renewed_since
 from ..peers import Peer
 from ..timing import RECHECK
@@ -84,9 +84,8 @@ def _handover_awaits_fence(core: Core) -> bool:
 def _ask_again(core: Core, peers: list[Peer]) -> None:
     recently = max(core.fence.raised_at, core.now - RECHECK)
     for peer in peers:
-        pings = peer.pings
-        if peer.links.is_up and not pings.unanswered_since and pings.acked < recently:
-            ping_without_gossip(core, peer)
+        if peer.pings.acked < recently:
+            ping_unless_asked(core, peer)
 
 
 def _replicas_behind(core: Core) -> list[Peer]:

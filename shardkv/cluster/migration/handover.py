@@ -30,7 +30,7 @@ from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 
 from ..bus.messages import OfferOutcome, WithdrawOffer
-from ..bus.pings import ping_without_gossip
+from ..bus.pings import ping_unless_asked
 from ..leases.confirmation import is_confirmed
 from ..orders import DoubtSlots, GiveSlots, OfferSlots, WithdrawSlots
 from ..peers import Peer
@@ -182,9 +182,8 @@ def _ask_for_outcome(core: Core, offer: Offer) -> None:
 
 
 def _ping(core: Core, node: NodeId) -> None:
-    peer = core.peers.get(node)
-    if peer is not None and peer.links.is_up and not peer.pings.unanswered_since:
-        ping_without_gossip(core, peer)
+    if (peer := core.peers.get(node)) is not None:
+        ping_unless_asked(core, peer)
 
 
 def receive_outcome(core: Core, sender: Peer, outcome: OfferOutcome) -> None:

@@ -284,14 +284,18 @@ def _request_for(core: Core, noted: InSync, lease: float) -> SyncRequest:
 
 
 def repeat_sync_request(core: Core, peer: Peer) -> None:
-    """Ask a node again on a new link, because the last request may have been lost with the old one. A replica that has
-    missed the end of quorum durability would not take over, because it is not in the last set that it knows."""
+    """Ask a node again on a new link, because the last request may have been lost with the old one."""
     noted = guarding_set(core)
-    if noted is None:
-        if core.view.nodes[peer.id].shard_id == core.view.me.shard_id and (proof := evidence(core)) is not None:
-            core.send_to(peer.id, proof)
-    elif noted.number and noted.ballot == (core.as_primary.leadership.term, core.view.myself):
+    if noted is not None and noted.number and noted.ballot == (core.as_primary.leadership.term, core.view.myself):
         core.send_to(peer.id, _request_for(core, noted, core.settings.node_timeout))
+
+
+def tell_of_last_set(core: Core, peer: Peer) -> None:
+    """Tell a node of this shard on a new link that quorum durability has ended. A replica that has missed that would
+    not take over, because it is not in the last set that it knows."""
+    is_mate = core.view.nodes[peer.id].shard_id == core.view.me.shard_id
+    if is_mate and guarding_set(core) is None and (proof := evidence(core)) is not None:
+        core.send_to(peer.id, proof)
 
 
 def ask_anew(core: Core) -> None:

@@ -11,7 +11,7 @@ of shardkv's own follow if they are not empty:
 - ``givenUp:ID 1`` and ``meeting:ID 1``, once for each such node
 - ``votersBeforeReset:epoch,step/ID/ID acceptors``
 - ``votersFollow:epoch 1``, for each of those two lists that follows the primaries
-- ``newborn 1``
+- ``mayForceVoters 1`` and ``newborn 1``
 
 Redis skips the vars that it does not know. shardkv skips an unknown var only if its value is a number. So a release
 that does not know a commitment such as ``inSync`` or ``voters`` refuses the file, and does not lose that commitment.
@@ -69,6 +69,7 @@ _GIVEN_UP = "givenUp"
 _MEETING = "meeting"
 _BEFORE_RESET = "votersBeforeReset:"
 _FOLLOWS = "votersFollow:"
+_MAY_FORCE = "mayForceVoters"
 
 
 class NodesConfFault(Exception):
@@ -115,6 +116,7 @@ def dump(view: ClusterView, liveness: Mapping[NodeId, Liveness] | None = None) -
         extra_vars += f" {_BEFORE_RESET}{_voters_text(view.voters_before_reset)} {view.voters_before_reset.acceptors}"
     lists = view.voter_list, view.voters_before_reset
     extra_vars += "".join(f" {_FOLLOWS}{voters.epoch} 1" for voters in lists if voters.follows)
+    extra_vars += f" {_MAY_FORCE} 1" if view.may_force else ""
     extra_vars += f" {_NEWBORN} 1" if view.newborn else ""
     lines.append(f"vars currentEpoch {view.current_epoch} lastVoteEpoch {view.last_vote_epoch}{extra_vars}")
     return "\n".join(lines) + "\n"
@@ -320,6 +322,7 @@ class _Reader:
             open_votes=open_votes,
             given_up=frozenset(node for (node,), _ in _vars_of(self.epochs, _GIVEN_UP, 1)),
             meeting=frozenset(node for (node,), _ in _vars_of(self.epochs, _MEETING, 1) if node in nodes),
+            may_force=_MAY_FORCE in self.epochs,
         )
 
 

@@ -64,7 +64,9 @@ class ClusterView:
     - ``meeting``: the nodes with which a CLUSTER MEET waits for this node's ban (``meetings.py``).
     - ``longest_lease_ms``: the length of the longest lease that this node has promised (``promises.py``).
     - ``voter_list``, ``holders``: who counts for a majority, and whom this node last backed in each shard.
-    - ``voters_before_reset``: the voter list that a soft reset has put aside (``identity.py``)."""
+    - ``voters_before_reset``: the voter list that a soft reset has put aside (``identity.py``).
+    - ``may_force``: an operator has changed the primaries without an election, and the voter list has not followed yet
+      (``following.py``)."""
 
     myself: NodeId
     nodes: Mapping[NodeId, Node]
@@ -92,6 +94,7 @@ class ClusterView:
     voters_before_reset: VoterList = NO_LIST
     unreadable: int = 0
     meeting: frozenset[NodeId] = frozenset()
+    may_force: bool = False
 
     @classmethod
     def alone(cls, node: Node) -> ClusterView:
@@ -459,6 +462,8 @@ class ClusterView:
         if (self.taken, self.offers, self.longest_lease_ms) != (other.taken, other.offers, other.longest_lease_ms):
             return True
         if self.voters_before_reset != other.voters_before_reset or self.meeting != other.meeting:
+            return True
+        if self.may_force != other.may_force:
             return True
         if self.strays | self.disowned != other.strays | other.disowned or self.given_up != other.given_up:
             return True

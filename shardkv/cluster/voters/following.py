@@ -9,17 +9,17 @@ A former primary that is still on the list steps in after a second, because it m
 
 An operator can bring Redis Cluster back without a majority: by CLUSTER FAILOVER TAKEOVER, by forgetting the lost
 primaries, or by assigning their slots to others. After such a command, a node forces the list as soon as Redis Cluster
-would serve again. That can lose writes if the former voters still run.
+would serve again, also if it has restarted meanwhile. That can lose writes if the former voters still run.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Container
 from math import inf
 from typing import TYPE_CHECKING
 
-from ..bus.pings import ping_without_gossip
+from ..bus.pings import ping_unless_asked
 from ..leases.confirmation import is_confirmed
 from ..quorum.wishes import Wish
-from ..timing import ANNOUNCE_DELAY, RECHECK, SLOW_ANSWER
+from ..timing import ANNOUNCE_DELAY, JUST_HEARD, RECHECK, SLOW_ANSWER
 from ..topology.nodes import ALL_SLOTS, FAILING, NodeId
 from ..topology.view import ClusterView
 from .changes import abandon_change, force_list, pursue
@@ -30,13 +30,20 @@ if TYPE_CHECKING:
     from ..core import Core
 
 
+def allow_force(core: Core) -> None:
+    """Let the list follow even if most voters are lost, because an operator has changed the primaries."""
+    if core.view.voter_list.follows:
+        core.set_view(core.view.but(may_force=True))
+
+
 def follow_primaries(core: Core) -> None:
     """Compare the list with the primaries a moment after the view has changed, and for as long as the two differ."""
-    state, view = core.as_id.following, core.view
-    if is_foreign(view, view.voter_list) or (view.voter_list.follows and not (core.peers or view.me.slots)):
+    if _has_left(core):
         _put_list_aside(core)
-    voters = core.view.voter_list
-    is_concerned = view.me.slots or view.myself in voters.ids or state.may_force or core.as_id.change is not None
+    if not core.view.voter_list.follows:
+        _forbid_force(core)
+    state, view, voters = core.as_id.following, core.view, core.view.voter_list
+    is_concerned = view.me.slots or view.myself in voters.ids or view.may_force or core.as_id.change is not None
     if voters.is_chosen or not (is_concerned and (core.peers or voters.ids)):
         state.due = state.differs_since = inf
         return
@@ -47,55 +54,64 @@ def follow_primaries(core: Core) -> None:
 
 
 def is_foreign(view: ClusterView, voters: VoterList) -> bool:
-    """Whether a list follows the primaries of a cluster of which this node knows neither a voter nor a slot."""
-    return voters.follows and not view.assigned and view.nodes.keys().isdisjoint(voters.ids)
+    """Whether a list follows the primaries of a cluster of which this node knows neither a slot nor most voters."""
+    return voters.follows and not view.assigned and not _are_most(view.nodes, voters.ids)
+
+
+def _has_left(core: Core) -> bool:
+    """Whether this node has no slots, and has forgotten the cluster of its list."""
+    view = core.view
+    return is_foreign(view, view.voter_list) or (view.voter_list.follows and not (core.peers or view.me.slots))
 
 
 def _put_list_aside(core: Core) -> None:
-    """A node without slots that has forgotten the others has left its cluster, as by a soft reset. It must not bring
-    those voters into its next one."""
+    """As after a soft reset, the node must not bring its former voters into its next cluster."""
     abandon_change(core)
-    core.as_id.following.may_force = False
     core.set_view(core.view.but(voter_list=NO_LIST, voters_before_reset=core.view.voter_list), is_reset=True)
+
+
+def _forbid_force(core: Core) -> None:
+    if core.view.may_force:
+        core.set_view(core.view.but(may_force=False))
 
 
 def _compare(core: Core) -> None:
     state, voters, wanted = core.as_id.following, core.view.voter_list, primaries_as_voters(core.view)
     if not wanted or (wanted == voters.ids and voters.step and core.as_id.change is None):
-        state.may_force &= not _reaches_most(core, voters.ids)
-        state.due, state.differs_since = core.now + RECHECK if state.may_force else inf, inf
+        if _reaches_most(core, voters.ids):
+            _forbid_force(core)
+        state.due, state.differs_since = core.now + RECHECK if core.view.may_force else inf, inf
         return
     state.due, state.differs_since = core.now + RECHECK, min(state.differs_since, core.now)
     if not _reaches_most(core, wanted):
         return
+    if core.view.may_force and _try_to_force(core, wanted):
+        return
     if not voters.ids and not _is_formed(core):
         state.differs_since = inf
-    elif voters.ids and state.may_force and _has_outlived_voters(core, wanted):
-        force_list(core, wanted, follows=True)
     elif voters.ids and not _reaches_most(core, voters.ids):
         return
     elif core.as_id.change is not None or _has_turn(core, wanted):
         pursue(core, wanted)
 
 
-def _has_outlived_voters(core: Core, wanted: tuple[NodeId, ...]) -> bool:
-    """Ping the voters and the primaries, and return whether most primaries answer although most voters do not. The link
-    to a node that is frozen or cut off stays up, so it shows neither."""
-    voters, answering, possible = core.view.voter_list.ids, {core.view.myself}, {core.view.myself}
-    for node in dict.fromkeys((*voters, *wanted)):
-        if node != core.view.myself and _reaches(core, node):
-            peer = core.peers[node]
-            if not peer.pings.unanswered_since:
-                ping_without_gossip(core, peer)
-            if core.now < peer.pings.unanswered_since + SLOW_ANSWER:
-                possible.add(node)
-            if core.now < peer.arrivals.last + SLOW_ANSWER / 2:
-                answering.add(node)
-    return _has_heard_all(core) and _are_most(answering, wanted) and not _are_most(possible | answering, voters)
+def _try_to_force(core: Core, wanted: tuple[NodeId, ...]) -> bool:
+    """Force the list if most primaries answer although most voters do not, and return whether that is so. The link to
+    a node that is frozen or cut off stays up, so only pings show that."""
+    voters, myself = core.view.voter_list.ids, core.view.myself
+    peers = [core.peers[node] for node in dict.fromkeys((*voters, *wanted)) if node != myself and _reaches(core, node)]
+    for peer in peers:
+        ping_unless_asked(core, peer)
+    heard = {myself, *(peer.id for peer in peers if core.now < peer.arrivals.last + JUST_HEARD)}
+    awaited = {peer.id for peer in peers if core.now < peer.pings.unanswered_since + SLOW_ANSWER}
+    if not (_has_heard_all(core) and _are_most(heard, wanted)) or _are_most(heard | awaited, voters):
+        return False
+    force_list(core, wanted, follows=True)
+    return True
 
 
-def _are_most(some: set[NodeId], nodes: Collection[NodeId]) -> bool:
-    return 2 * len(some.intersection(nodes)) > len(nodes)
+def _are_most(some: Container[NodeId], nodes: Collection[NodeId]) -> bool:
+    return 2 * sum(node in some for node in nodes) > len(nodes)
 
 
 def _has_turn(core: Core, wanted: tuple[NodeId, ...]) -> bool:

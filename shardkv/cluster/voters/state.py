@@ -87,9 +87,3 @@ class Following:
     seen: object = None
     """The token of the last view that this node has looked at."""
     differs_since: float = float("inf")
-    may_force: bool = False
-    """An operator has changed the primaries without an election, and the list has not followed yet."""
-
-    def allow_force(self) -> None:
-        """Let the list follow even if most voters are lost."""
-        self.may_force, self.seen = True, None
