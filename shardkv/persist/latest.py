@@ -43,6 +43,7 @@ class FoundAof:
     was_switched_off: bool = False
     is_outdated: bool = False  #: a snapshot has been saved that has later writes
     relation: Relation | None = None  #: of the snapshot on disk to the AOF as it is now; None if that is not recorded
+    ends_at_snapshot: bool = False  #: nothing was written after the recorded snapshot, so any other one came later
 
 
 def ignores_aof(config: Config) -> bool:
@@ -62,7 +63,7 @@ def choose(config: Config, snapshot: FoundSnapshot | None, aof: FoundAof | None)
             return as_given
         if aof.relation is Relation.SAME:
             return Choice.AOF if config.appendonly else Choice.SNAPSHOT
-        if aof.relation is None and snapshot.changed > aof.written:
+        if aof.relation is None and (aof.ends_at_snapshot or snapshot.changed > aof.written):
             return Choice.AOF_IF_SNAPSHOT_IS_SAME if demands_aof(config) else Choice.SNAPSHOT
     if config.appendonly or aof.was_switched_off:
         return Choice.AOF

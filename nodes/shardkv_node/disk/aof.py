@@ -18,6 +18,7 @@ from shardkv.config.schema import set_failed
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
+from shardkv.persist.aof.checksums import RunningChecksum
 from shardkv.persist.aof.flushing import ALWAYS, INTERVAL, NEVER
 from shardkv.persist.aof.marks import ResumePoint
 from shardkv.persist.aof.state import REWRITING_CHILD
@@ -48,6 +49,8 @@ if TYPE_CHECKING:
 
 #: Seconds between checks for background work.
 LOOK_SECONDS: Final = 0.1
+#: A start writes this many bytes of a new base before it lets clients and peers have their turns.
+_WRITTEN_AT_ONCE: Final = 1 << 20
 
 
 class AppendOnly:
@@ -165,6 +168,7 @@ class AppendOnly:
             gc.enable()
             gc.freeze()
         if source is self.folder:
+            self._rewriter.replay_time.seconds = clock.stopwatch() - started
             engine.replication.history.written = loader.marks.written
             self.point, self.writer.checksum = loader.point, loader.checksum
             engine.replication.earlier_copies = self._whole.found_copies(is_intact=loader.point is not None)
@@ -172,17 +176,25 @@ class AppendOnly:
         engine.end_loading()
         self._log("notice", f"DB loaded from append only file: {clock.stopwatch() - started:.3f} seconds")
 
-    def start(self, *, has_loaded_it: bool) -> None:
-        """Append to the AOF from now on. One that was not loaded is written anew. Raises LoadFault."""
+    async def start(self, *, has_loaded_it: bool) -> None:
+        """Append to the AOF from now on. One that was not loaded is written anew, and clients get LOADING if that takes
+        a while. Raises LoadFault."""
+        engine = self._engine
         try:
             if self._is_derived and not has_loaded_it:
                 self._rewriter.open_configured_folder()
                 self.folder.tidy()
-            self._start("on server start", needs_base=not (has_loaded_it and self.folder.manifest.parts))
+            for size in self._start("on server start", needs_base=not (has_loaded_it and self.folder.manifest.parts)):
+                if size > _WRITTEN_AT_ONCE:
+                    if not engine.readiness.loading:
+                        engine.begin_loading(LoadProgress(clock.unix_ms() // 1000, 0))
+                    await trio.lowlevel.checkpoint()
         except OSError as error:
             if not self._is_derived:
                 raise self._cannot_open(error) from error
             self._start_later(error)
+        if engine.readiness.loading:
+            engine.end_loading()
 
     def _start_later(self, error: OSError) -> None:
         """Serve reads from a full or read-only disk, and let a rewrite begin the AOF when it can."""
@@ -195,7 +207,8 @@ class AppendOnly:
     def _cannot_open(self, error: OSError) -> LoadFault:
         return LoadFault(f"The AOF in {self.folder.folder} cannot be opened: {error.strerror or error}")
 
-    def _start(self, occasion: str, *, needs_base: bool) -> None:
+    def _start(self, occasion: str, *, needs_base: bool) -> Iterator[int]:
+        """Yields the size of the new base while it writes that."""
         folder = self.folder
         manifest = folder.manifest
         if needs_base:
@@ -204,7 +217,9 @@ class AppendOnly:
             manifest = manifest.rewritten(preamble=self._config.aof_use_rdb_preamble, appending=False)
             assert manifest.base is not None
             self._log("notice", f"Creating AOF base file {manifest.base.name} {occasion}")
-            self.writer.follow_base(self._rewriter.write_base(folder.path(manifest.base), self._rewriter.new_base()))
+            checksum = RunningChecksum()
+            yield from self._rewriter.write_base(folder.path(manifest.base), self._rewriter.new_base(), checksum)
+            self.writer.follow_base(checksum.end_file())
         fresh = manifest.current is None
         manifest = self._rewriter.with_increment(manifest) if fresh else manifest
         assert manifest.current is not None
@@ -464,7 +479,8 @@ class AppendOnly:
         if not self.state.enabled:
             return
         try:
-            self._start("after a reset", needs_base=True)
+            for _ in self._start("after a reset", needs_base=True):
+                pass
         except OSError as error:
             self._log("warning", f"{self._cannot_open(error)}. A rewrite will try again.")
         else:

@@ -8,7 +8,7 @@ Threads install the new base. Whoever else uses the folder or switches the AOF m
 
 import errno
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import chain
 from pathlib import Path
@@ -16,9 +16,11 @@ from typing import TYPE_CHECKING
 
 import trio
 
+from shardkv.config import Config
 from shardkv.engine.engine import Engine
 from shardkv.persist.aof.checksums import Checksum, RunningChecksum
 from shardkv.persist.aof.manifest import Manifest
+from shardkv.persist.aof.replay_time import ReplayTime
 from shardkv.persist.aof.rewriting import CommandSnapshot
 from shardkv.persist.aof.state import REWRITING_CHILD
 from shardkv.state.replication.synced_writes import SyncPoint
@@ -35,7 +37,7 @@ from .durable_files import Disk
 from .found_journal import journal_path, settle_journal
 from .loading import LoadFault
 from .saving_child import Children, Outcome, Report
-from .snapshot_files import SYNC_BYTES, write_descriptor
+from .snapshot_files import SYNC_BYTES, write_chunks
 from .snapshots import paced
 
 if TYPE_CHECKING:
@@ -78,6 +80,8 @@ class AofRewriter:
         self._stop_recording = stop_recording
         self._is_preparing = False  #: a rewrite is due, and waits for an fsync of the current file
         self._base_changes = 0  #: the change counter of the data that the last child has written
+        self._counted_size = 0  #: of the AOF, when ``replay_time`` was last brought up to date
+        self.replay_time = ReplayTime()
         self.installer = StepRunner()
         self.folder = self.configured_folder()
 
@@ -110,10 +114,26 @@ class AofRewriter:
             return False
         if state.enabled and self._writer.synced.has_gap and not state.sync_fault:
             state.scheduled = True  # also after a rewrite that has failed to close the gap
-        return state.scheduled or self._growth() is not None
+        return state.scheduled or self._growth() is not None or self._replays_too_long()
 
     def _growth(self) -> int | None:
         return self._state.grown(self._config.auto_aof_rewrite_percentage, self._config.auto_aof_rewrite_min_size)
+
+    def _replays_too_long(self) -> bool:
+        """A user who gives ``auto-aof-rewrite-min-size`` wants no rewrite of a smaller AOF."""
+        config, state = self._config, self._state
+        is_automatic = config.auto_aof_rewrite_percentage and not config.is_given(Config.auto_aof_rewrite_min_size)
+        if not is_automatic or not state.enabled or state.awaiting_base:
+            return False
+        if state.size != self._counted_size:
+            self._count_replay_time()
+        return self.replay_time.is_too_long(state.base_size)
+
+    def _count_replay_time(self) -> None:
+        table, counted = self._engine.commands.names.table, self._engine.statistics.stats.by_command
+        writes = (stats for name, stats in counted.items() if (command := table.get(name)) and command.is_write)
+        self.replay_time.count(sum(stats.microseconds for stats in writes) / 1e6)
+        self._counted_size = self._state.size
 
     async def _sync_and_start(self) -> None:
         await self._writer.syncer.sync_ahead()
@@ -122,7 +142,9 @@ class AofRewriter:
         if not self.is_wanted():
             return
         if not self._state.scheduled:
-            self._log("notice", f"Starting automatic rewriting of AOF on {self._growth()}% growth")
+            growth, seconds = self._growth(), self.replay_time.seconds
+            cause = f"after {seconds:.0f} seconds of write commands" if growth is None else f"on {growth}% growth"
+            self._log("notice", f"Starting automatic rewriting of AOF {cause}")
         try:
             self.start()
         except OSError:
@@ -132,6 +154,8 @@ class AofRewriter:
         """Start a rewrite in a child. Logs and raises OSError."""
         self.installer.finish()
         self._state.began()
+        self._count_replay_time()
+        self.replay_time.seconds = 0.0
         preamble = self._config.aof_use_rdb_preamble
         try:
             if self._is_beginning:
@@ -234,29 +258,33 @@ class AofRewriter:
             self._engine.replication.written() if config.cluster_enabled else 0,
         )
 
-    def write_base(self, path: Path, base: Snapshot | CommandSnapshot, report: Report | None = None) -> Checksum:
-        """Write a base file and return its checksum. Raises OSError; nothing is left behind then."""
-        checksum = RunningChecksum()
+    def write_base(
+        self, path: Path, base: Snapshot | CommandSnapshot, checksum: RunningChecksum, report: Report | None = None
+    ) -> Iterator[int]:
+        """Write a base file in steps, and yield its size after each. Raises OSError. Nothing is left behind then, or if
+        the steps are given up."""
         descriptor = self._disk.open_to_append(path)
         try:
             try:
                 os.ftruncate(descriptor, 0)
                 chunks = checksum.following(paced(base, self._config.rdb_key_save_delay, report))
                 incremental = self._config.aof_rewrite_incremental_fsync
-                write_descriptor(descriptor, chunks, sync_every=SYNC_BYTES if incremental else 0)
+                yield from write_chunks(descriptor, chunks, SYNC_BYTES if incremental else 0)
                 self._disk.sync(descriptor)
             finally:
                 self._disk.close(descriptor)
-        except OSError:
+        except OSError, GeneratorExit:
             self.folder.delete(path)
             raise
-        return checksum.end_file()
 
     def _temporary_base(self, pid: int) -> Path:
         return self.folder.path(f"temp-rewriteaof-bg-{pid}.{self.folder.manifest.name}")
 
     def _write_in_child(self, base: Snapshot | CommandSnapshot, report: Report) -> None:
-        report.result = self.write_base(self._temporary_base(os.getpid()), base, report)
+        checksum = RunningChecksum()
+        for _ in self.write_base(self._temporary_base(os.getpid()), base, checksum, report):
+            pass
+        report.result = checksum.end_file()
 
     def _on_child_exit(self, preamble: bool, point: SyncPoint, outcome: Outcome) -> None:
         self.installer.start(self._conclude(preamble, point, outcome))

@@ -94,7 +94,7 @@ class FirstLoad:
         except OSError as error:
             raise LoadFault(f"The files in {self._config.dir} cannot be read: {error.strerror}") from error
         if self._config.appendonly:
-            self._append_only.start(has_loaded_it=is_from_own_aof)
+            await self._append_only.start(has_loaded_it=is_from_own_aof)
         elif is_from_own_aof:
             self._append_only.leave_files()
 

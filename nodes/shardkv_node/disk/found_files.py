@@ -120,7 +120,8 @@ class StoredAof:
         relations = {name: self.relation_now(entry) for name, entry in record.entries.items()}
         relation = None if snapshot is None else relations.get(snapshot)
         is_outdated = ({relation} if relation else set(relations.values())) == {Relation.LATER}
-        return FoundAof(path, written, True, not record.is_aof_on, is_outdated, relation)
+        ends_at_snapshot = set(relations.values()) == {Relation.SAME}
+        return FoundAof(path, written, True, not record.is_aof_on, is_outdated, relation, ends_at_snapshot)
 
 
 def read_manifest(folder: Path, name: str) -> Manifest | None:

@@ -5,7 +5,7 @@ SAVE in the node itself and BGSAVE in its child.
 """
 
 import os
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
@@ -38,6 +38,11 @@ def write_file(
 def write_descriptor(descriptor: int, chunks: Iterable[bytes], *, sync_every: int = 0) -> int:
     """Write the chunks to a blocking file, pipe or socket and return the bytes written. ``sync_every``: bytes between
     fsyncs (0: left to the caller). Raises OSError."""
+    return max(write_chunks(descriptor, chunks, sync_every), default=0)
+
+
+def write_chunks(descriptor: int, chunks: Iterable[bytes], sync_every: int) -> Iterator[int]:
+    """The same in steps, after each of which it yields the bytes written so far."""
     size = unsynced = 0
     for chunk in chunks:
         write_all(descriptor, chunk)
@@ -46,4 +51,4 @@ def write_descriptor(descriptor: int, chunks: Iterable[bytes], *, sync_every: in
         if sync_every and unsynced >= sync_every:
             platforms.sync(descriptor)
             unsynced = 0
-    return size
+        yield size

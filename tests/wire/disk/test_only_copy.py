@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import time
 
 import pytest
 from shardkv_node.disk import snapshot_lock
@@ -10,6 +11,7 @@ from shardkv_testing import ServerFault
 from shardkv.config import Config
 from shardkv.persist.snapshots import MISCONF
 from tests.released.released import LAST
+from tests.support.any_cluster import ask
 from tests.support.oracle import Redis88
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
@@ -126,6 +128,15 @@ def test_a_backup_is_loaded_and_the_aof_is_kept(tmp_path):
     shutil.copy2(tmp_path / "backup", tmp_path / "dump.rdb")
     assert (run(tmp_path, killed=True), run(tmp_path, killed=True)) == ("a", "a")
     assert kept(tmp_path) == ["ab"]
+
+
+def test_the_snapshot_of_a_rollback_is_loaded_from_a_folder_that_was_copied_without_its_times(tmp_path):
+    run(tmp_path, "a")
+    with Node(dir=str(tmp_path), save="1 1000", appendonly="no", appenddirname="unused") as other:
+        ask(other, "SET", "b", 1)
+    for path in (tmp_path / "appendonlydir").iterdir():
+        os.utime(path, (time.time() + 60,) * 2)
+    assert run(tmp_path) == "ab"
 
 
 # ---- which files are kept

@@ -1,0 +1,85 @@
+"""A node that has derived its AOF stays responsive at its first start, and keeps its later starts short."""
+
+import pytest
+
+from tests.support.any_cluster import ask
+from tests.support.processes import Node, wait_for
+from tests.support.replication import replication
+from tests.wire.disk.runs import kept, running
+
+pytestmark = pytest.mark.wire
+
+#: Any write command takes longer than this node allows.
+IMPATIENT = """
+from shardkv.persist.aof import replay_time
+replay_time.LONGEST_SECONDS, replay_time._BASE_BYTES_A_SECOND = 0, float("inf")
+"""
+#: The first base does not end until the file ``go`` exists in the node's folder.
+ENDLESS_BASE = """
+import os
+from shardkv_node.disk.aof_rewrite import AofRewriter
+write_base = AofRewriter.write_base
+def slowly(self, path, *rest):
+    for size in write_base(self, path, *rest):
+        yield size
+        while size > 1 << 20 and not os.path.exists(path.parent.parent / "go"):
+            yield size
+AofRewriter.write_base = slowly
+"""
+
+
+def rewrites(node):
+    with node.client() as client:
+        return int(replication(client, "persistence")["aof_rewrites"])
+
+
+def patched(patch, **options):
+    node = Node(**options)
+    node.patch = patch
+    return node
+
+
+def test_slow_writes_cause_a_rewrite_although_the_aof_is_small():
+    with patched(IMPATIENT, save="3600 1") as node:
+        ask(node, "SADD", "a", 1)
+        ask(node, "SUNIONSTORE", "b", "a")
+        wait_for(lambda: "seconds of write commands" in node.log and rewrites(node))
+
+
+def test_the_commands_that_a_start_has_replayed_count_too(tmp_path):
+    with running(tmp_path) as client:
+        client.must("SADD", "a", 1)
+        client.must("SUNIONSTORE", "b", "a")
+    with patched(IMPATIENT, dir=str(tmp_path)) as node:
+        wait_for(lambda: rewrites(node))
+
+
+@pytest.mark.parametrize("option", [{"auto_aof_rewrite_min_size": "64mb"}, {"auto_aof_rewrite_percentage": 0}])
+def test_a_user_can_rule_such_rewrites_out(option):
+    with patched(IMPATIENT, save="3600 1", **option) as node:
+        ask(node, "SADD", "a", 1)
+        ask(node, "SUNIONSTORE", "b", "a")
+        with node.client() as client:
+            wait_for(lambda: int(replication(client, "server")["uptime_in_seconds"]) >= 2)
+        assert rewrites(node) == 0
+
+
+@pytest.mark.parametrize("is_stopped", [False, True])
+def test_a_node_answers_while_it_writes_its_first_aof_from_a_snapshot(tmp_path, is_stopped):
+    with running(tmp_path, appendonly="no", enable_debug_command="yes", rdbcompression="no") as client:
+        client.must("DEBUG", "POPULATE", 3000, "key", 1000)
+    node = patched(ENDLESS_BASE, dir=str(tmp_path), rdbcompression="no")
+    node.begin()
+    try:
+        wait_for(lambda: "Creating AOF base file" in node.log)
+        with node.client() as client:
+            assert client("SET", "early", 1).code == "LOADING"
+            if not is_stopped:
+                (tmp_path / "go").touch()
+                wait_for(lambda: client("SET", "late", 1) == "OK")
+                node.kill()
+    finally:
+        node.stop()
+    with running(tmp_path) as client:
+        assert client("DBSIZE") == 3000 + (not is_stopped)
+    assert kept(tmp_path) == []
