@@ -62,7 +62,7 @@ def choose(config: Config, snapshot: FoundSnapshot | None, aof: FoundAof | None)
         if not aof.has_record:
             return as_given
         if aof.relation is Relation.SAME:
-            return Choice.AOF if config.appendonly else Choice.SNAPSHOT
+            return Choice.AOF if _continues_aof(config) else Choice.SNAPSHOT
         if aof.relation is None and (aof.ends_at_snapshot or snapshot.changed > aof.written):
             return Choice.AOF_IF_SNAPSHOT_IS_SAME if demands_aof(config) else Choice.SNAPSHOT
     if config.appendonly or aof.was_switched_off:
@@ -73,6 +73,12 @@ def choose(config: Config, snapshot: FoundSnapshot | None, aof: FoundAof | None)
             f"appendonly yes. To go on without them, move the files {aof.path}* elsewhere"
         )
     return Choice.AOF_THAT_STAYS_ON
+
+
+def _continues_aof(config: Config) -> bool:
+    """Whether a node prefers its AOF to a snapshot with the same data. The snapshot loads sooner, and only it has the
+    replication ID of a standalone node. But a cluster relies on the marks in the AOF, and the history on its times."""
+    return config.appendonly and (demands_aof(config) or config.cluster_enabled or config.aof_timestamp_enabled)
 
 
 def foreign_snapshot(snapshot: PurePath, aof: PurePath) -> Ambiguous:

@@ -141,14 +141,15 @@ class AofRewriter:
         self._is_preparing = False
         if not self.is_wanted():
             return
-        if not self._state.scheduled:
+        if is_automatic := not self._state.scheduled:
             growth, seconds = self._growth(), self.replay_time.seconds
             cause = f"after {seconds:.0f} seconds of write commands" if growth is None else f"on {growth}% growth"
             self._log("notice", f"Starting automatic rewriting of AOF {cause}")
         try:
             self.start()
         except OSError:
-            pass  # it is in the log and in INFO, and will be tried again
+            return  # it is in the log and in INFO, and will be tried again
+        self._state.gives_way = is_automatic and self._config.is_derived(Config.appendonly)
 
     def start(self) -> None:
         """Start a rewrite in a child. Logs and raises OSError."""

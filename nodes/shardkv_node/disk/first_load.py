@@ -12,6 +12,7 @@ from shardkv.config.derivation import demands_aof
 from shardkv.engine.engine import Engine
 from shardkv.persist.latest import Ambiguous, Choice, FoundAof, choose, foreign_snapshot, ignores_aof
 from shardkv.persist.loading import LoadProgress
+from shardkv.persist.snapshot_record import Relation
 
 from ..process import clock
 from .aof_files import AofFolder, preload_source
@@ -161,6 +162,12 @@ class FirstLoad:
                 "warning",
                 f"The AOF {aof.path} has the latest data, so this node loads it and keeps it on. "
                 "Give appendonly no to a node that should keep nothing.",
+            )
+        elif choice is Choice.AOF and snapshot is not None and aof.has_record and aof.relation is not Relation.SAME:
+            self._log(
+                "warning" if aof.relation is None or snapshot.changed > aof.written else "notice",
+                f"The snapshot {self._snapshots.path} is not loaded, because the AOF has later writes. To go back to "
+                f"that snapshot, stop this node with SHUTDOWN NOSAVE, and move the files {aof.path}* elsewhere.",
             )
         elif choice is Choice.SNAPSHOT and snapshot is not None:
             self._is_snapshot_foreign = aof.has_record and aof.relation is None

@@ -57,7 +57,7 @@ def saved_at(path: Path, config: Config) -> int:
 
 def found_snapshot(path: Path) -> FoundSnapshot | None:
     """None if there is no such file. Raises OSError."""
-    return None if _size(path) is None else FoundSnapshot(path.stat().st_ctime)
+    return None if _size(path) is None else FoundSnapshot(max(path.stat().st_ctime, path.lstat().st_ctime))
 
 
 @dataclass(frozen=True, slots=True)

@@ -166,17 +166,20 @@ class OwnFiles:
         return False
 
     def before_new_aof(self) -> None:
-        """Keep the AOF on disk, unless the node has loaded or written it. Raises OSError."""
+        """Keep the AOF on disk, unless the node has loaded or written it, or a snapshot with the same data. Raises
+        OSError."""
         aof = self._stored_aof()
         if aof is None:
             self._move_parts_aside()
             return
         if not aof.manifest.parts or self._known_aofs.get(self._aof_path, ()) in (None, aof.end):
             return
-        is_outdated = aof.found(self._config, fingerprint(self.snapshot_path)).is_outdated
-        self.replaced.keep_unloaded(
-            aof.files, clock.unix_ms() / 1000, f"The AOF {self._aof_path}", is_needed=not is_outdated
-        )
+        present = fingerprint(self.snapshot_path)
+        found = aof.found(self._config, present)
+        if not (found.relation is Relation.SAME and self._is_known(present)):
+            self.replaced.keep_unloaded(
+                aof.files, clock.unix_ms() / 1000, f"The AOF {self._aof_path}", is_needed=not found.is_outdated
+            )
         self._known_aofs[self._aof_path] = aof.end
 
     def _move_parts_aside(self) -> None:

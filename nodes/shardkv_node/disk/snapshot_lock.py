@@ -23,6 +23,10 @@ WAIT_SECONDS: Final = 10.0
 _POLL_SECONDS: Final = 0.02
 
 
+def _owner_of(port: int) -> str:
+    return f"port-{port}"
+
+
 class SnapshotLock:
     """The lock of one node. ``log(level, text)`` writes a line."""
 
@@ -40,17 +44,22 @@ class SnapshotLock:
     @property
     def _owner(self) -> str:
         port = self._config.port or self._config.tls_port
-        return f"port-{port}" if port else Path(self._config.unixsocket).name
+        return _owner_of(port) if port else Path(self._config.unixsocket).name
 
     def _own_name(self, name: str) -> str:
         stem, suffix = os.path.splitext(name)
         return f"{stem}.{self._owner}{suffix}"
 
     def find_earlier_names(self) -> None:
-        """Use the names with the port again, if an earlier start has taken them."""
+        """Use the names with the port again, if an earlier start has taken them. A replica also leaves the usual names
+        to its primary while that is stopped, or both would end up empty."""
         own = self._path.with_name(self._own_name(self._config.dbfilename)) if self._config.dbfilename else None
         if own is not None and (os.path.isfile(own) or os.path.isfile(lock_path(own))):
             self._take_own_names("as at an earlier start")
+        elif own is not None and self._config.replicaof is not None:
+            primary = _owner_of(self._config.replicaof[1])
+            if FileLock.holder_of(self._path) == primary != self._owner:
+                self._take_own_names(f"because {self._path} belongs to its primary")
 
     def claim(self, wait_seconds: float = 0.0) -> None:
         """Lock the snapshot's name, or else one with the port. Raises OSError if a node with this port has the lock."""

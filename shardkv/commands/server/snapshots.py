@@ -5,6 +5,7 @@ from ...declaration.grammar import flag, maybe, one_of
 from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
+from ...persist.aof.state import REWRITING_CHILD
 from ...persist.snapshots import SNAPSHOT_CHILDREN
 from ...resp.replies import OK, Simple
 from ...state.context import Context
@@ -54,6 +55,9 @@ def bgsave(ctx: Context, words: list[bytes]) -> Simple:
     schedule = len(words) == 2 and words[1].upper() == b"SCHEDULE"
     if len(words) > 1 and not schedule:
         raise SyntaxFault
+    if ctx.world.saving_child == REWRITING_CHILD and ctx.readiness.aof.gives_way and not ctx.inside:
+        ctx.world.cancel_saving()
+        ctx.readiness.aof.scheduled = True  # The next one gives way to no save, so that one of them ends.
     active = ctx.world.saving_child
     if active in SNAPSHOT_CHILDREN:
         raise ReplyError(_RUNNING)

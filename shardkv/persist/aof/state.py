@@ -26,6 +26,7 @@ class AofState:
     awaiting_base: bool = False  #: just enabled; valid once its first base is written
     scheduled: bool = False  #: start a rewrite as soon as no other child is active
     installing: bool = False  #: the child of a rewrite has ended, and threads are putting its file in place
+    gives_way: bool = False  #: nobody has asked for the running rewrite or for an AOF, so BGSAVE may end that rewrite
     last_seconds: int = -1  #: the duration of the last rewrite
     rewrites: int = 0
     rewrite_ok: bool = True
@@ -66,7 +67,7 @@ class AofState:
     def began(self) -> None:
         """Record the start of a rewrite."""
         self.rewrites += 1
-        self.scheduled = False
+        self.scheduled = self.gives_way = False
 
     def ended(self, seconds: float, copied: int, *, ok: bool, aborted: bool = False) -> None:
         """Record the end of a rewrite. An abort is not a failure."""

@@ -168,8 +168,8 @@ class Stopping:
         return self._readiness.aof.awaiting_base and not self._readiness.is_replica
 
     def _stop(self, request: _Request) -> bool:
-        seconds = self._config.shutdown_timeout
-        if self.by_signal and not request.force and self._lacks_aof and self._readiness.aof.rewrite_ok:
+        seconds, aof = self._config.shutdown_timeout, self._readiness.aof
+        if self.by_signal and not request.force and self._lacks_aof and aof.rewrite_ok and not aof.start_fault:
             self._log("warning", "Waiting for the initial AOF before shutting down.")
             self._after_aof = request
             return False

@@ -139,6 +139,45 @@ def test_the_snapshot_of_a_rollback_is_loaded_from_a_folder_that_was_copied_with
     assert run(tmp_path) == "ab"
 
 
+def test_a_clean_restart_keeps_what_only_the_snapshot_has_and_leaves_no_copy(tmp_path):
+    with running(tmp_path, enable_debug_command="yes") as client:
+        client.must("DEBUG", "POPULATE", 1, "a")
+    assert [run(tmp_path, "b", killed=True), run(tmp_path)] == ["a:0", "a:0b"]
+    assert kept(tmp_path) == []
+
+
+def test_a_clean_restart_of_a_standalone_node_needs_no_full_sync():
+    with Node(save="3600 1") as primary, Node(save="3600 1", replicaof=f"127.0.0.1 {primary.port}") as replica:
+        for number, node in enumerate((replica, primary)):
+            with primary.client() as client:
+                client.must("SET", "a", number)
+                wait_for(lambda: client.must("WAIT", 1, 100))
+            node.terminate()
+            node.start()
+            with primary.client() as client:
+                wait_for(lambda: replication(client, "stats")["sync_partial_ok"] == "1")
+
+
+def test_a_start_says_how_to_go_back_to_the_snapshot_that_it_passes_over(tmp_path):
+    run(tmp_path, "a")
+    run(tmp_path, "b", killed=True)
+    with Node(dir=str(tmp_path)) as node:
+        assert f"move the files {tmp_path}/appendonlydir/appendonly.aof* elsewhere" in node.log
+        node.kill()
+    (tmp_path / "appendonlydir").rename(tmp_path / "elsewhere")
+    assert run(tmp_path) == "a"
+
+
+def test_a_replica_that_starts_first_leaves_the_files_to_its_primary(tmp_path):
+    with Node(dir=str(tmp_path)) as primary:
+        ask(primary, "SET", "a", 1)
+        primary.terminate()
+        with Node(dir=str(tmp_path), replicaof=f"127.0.0.1 {primary.port}") as replica, replica.client() as client:
+            primary.start()
+            wait_for(lambda: link_is_up(client))
+            assert keys(client) == "a"
+
+
 # ---- which files are kept
 
 

@@ -106,6 +106,14 @@ def test_a_node_that_cannot_begin_its_aof_serves_reads_and_takes_writes_once_it_
     assert run(tmp_path) == "ab"
 
 
+def test_sigterm_does_not_wait_for_an_aof_that_cannot_be_begun(tmp_path):
+    node = Node(dir=str(tmp_path), shutdown_on_sigterm="nosave")
+    (tmp_path / "appendonlydir").touch()
+    node.patch = "from shardkv_node.disk.aof_rewrite import AofRewriter; AofRewriter.start_if_due = lambda *_: None"
+    with node:
+        assert node.terminate() == 0
+
+
 def test_a_promoted_replica_reveals_no_write_before_it_has_synced_it():
     replica = StallingNode()
     del replica.options["appendfsync"]

@@ -1,4 +1,4 @@
-"""A node that has derived its AOF stays responsive at its first start, and keeps its later starts short."""
+"""A node that has derived its AOF stays responsive while it writes a base, and keeps its later starts short."""
 
 import pytest
 
@@ -47,11 +47,26 @@ def test_slow_writes_cause_a_rewrite_although_the_aof_is_small():
 
 
 def test_the_commands_that_a_start_has_replayed_count_too(tmp_path):
-    with running(tmp_path) as client:
+    with running(tmp_path, killed=True) as client:
         client.must("SADD", "a", 1)
         client.must("SUNIONSTORE", "b", "a")
     with patched(IMPATIENT, dir=str(tmp_path)) as node:
         wait_for(lambda: rewrites(node))
+
+
+@pytest.mark.parametrize("is_given", [False, True])
+def test_bgsave_interrupts_an_automatic_rewrite_unless_the_user_has_asked_for_the_aof(is_given):
+    options = {"appendonly": "yes"} if is_given else {}
+    with patched(IMPATIENT, save="3600 1", rdb_key_save_delay=600_000_000, **options) as node, node.client() as client:
+        client.must("SADD", "a", 1)
+        wait_for(lambda: replication(client, "persistence")["aof_rewrite_in_progress"] == "1")
+        client.must("CONFIG", "SET", "rdb-key-save-delay", 0)
+        if is_given:
+            assert "Another child process is active" in client("BGSAVE").text
+        else:
+            assert client("BGSAVE") == "Background saving started"
+            wait_for(lambda: "saving terminated with success" in node.log and "AOF rewrite finished successfully" in node.log)
+        node.kill()
 
 
 @pytest.mark.parametrize("option", [{"auto_aof_rewrite_min_size": "64mb"}, {"auto_aof_rewrite_percentage": 0}])
