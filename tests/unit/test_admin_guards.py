@@ -349,9 +349,11 @@ def test_two_owners_of_the_same_slots_are_not_introduced_if_one_has_keys(lone_ke
     assert ("The cluster is split" in text, "MEET" in text) == (True, False)
 
 
-def test_a_lone_primary_is_neither_introduced_to_replicas_with_keys_nor_rid_of_them():
+@pytest.mark.parametrize("former_members", [0, 1])
+def test_a_lone_primary_is_neither_introduced_to_replicas_with_keys_nor_rid_of_them(former_members):
     seen = agreed(SHARD)
-    seen = but(seen, "a1", view=(seen.nodes[0].own,))
+    gone = [replace(seen.nodes[1].line, id="f" * 40)] * former_members
+    seen = but(seen, "a1", view=(seen.nodes[0].own, *gone))
     assert "CLUSTER MEET" in said(seen)
     text = said(but(seen, "b1", keys=1, linked=False))
     assert ("knows no other node" in text, "MEET" in text, "remove-node" in text) == (True, False, False)

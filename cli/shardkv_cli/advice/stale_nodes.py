@@ -25,9 +25,10 @@ def stale_nodes(seen: Survey) -> Iterator[tuple[Finding, Advice]]:
         text = f"the cluster has given up {', '.join(given_up)}, and has continued without their data"
         yield Finding("given-up", text, given_up), _for_given_up(seen)
     running = [node for node in seen.nodes if node.own is not None]
+    members = {node.line.id for node in seen.nodes}
     for node in running:
         followers = [each for each in running if each.own and each.own.primary == node.line.id]
-        is_alone = node.view == (node.own,) and node.line.slots
+        is_alone = node.line.slots and members.intersection(line.id for line in node.view) == {node.line.id}
         if any(each.has_rolled_back_primary for each in followers):
             text = f"{node.address} has forgotten that it is a primary, because its disk is an older one"
             yield Finding("rolled-back", text, (str(node.address),)), _for_rolled_back(seen, node, followers)

@@ -104,18 +104,28 @@ class LostFiles:
         if not self._mate or not (primary := world.view(self._mate).my_shard_primary).flags & FAILING:
             return ""
         if world.now >= self._takeover_at:
+            if self._is_lone_primary(self._victim):
+                self._start_empty(self._victim)
             heirs = [name for name in world.hosts if world.view(name).me.primary == primary.id]
             best = max(heirs, key=lambda name: (world.machine(name).position.term, len(world.stores[name].log)))
             world.note(f"takeover by {best}")
             world.order(best, Failover(takeover=True))
         return f"the shard of {self._mate} has no primary"
 
+    def _is_lone_primary(self, name):
+        """``check`` says that such a node must be stopped, and must not meet the others."""
+        world, view = self.world, self.world.view(name)
+        return view.me.slots and not any(world.id(other) in view.nodes for other in world.hosts if other != name)
+
+    def _start_empty(self, name):
+        self.world.crash(name)
+        self._empty_disk(name)
+        self.world.restart(name)
+
     def _introduce(self):
         world, name = self.world, self._victim
         if world.view(name).is_given_up:
-            world.crash(name)
-            self._empty_disk(name)
-            world.restart(name)
+            self._start_empty(name)
         for other in world.hosts:
             if world.id(other) not in world.view(name).nodes or world.id(name) not in world.view(other).nodes:
                 if not world.view(name).meeting:  # The operator repeats no MEET that waits for a ban.
