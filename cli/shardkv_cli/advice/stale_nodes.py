@@ -65,7 +65,8 @@ def _for_rolled_back(seen: Survey, primary: NodeReport, replicas: Sequence[NodeR
     if takeover := takeover_by(replicas):
         return Advice(
             "Unless a replica takes over within a few node timeouts, start all nodes that are down, and check again. "
-            "Then continue from the best replica, which loses the writes that it lacks",
+            f"Then stop {primary.address}, or it may serve its old keys, and start it again after this command. That "
+            "continues from the best replica, and loses the writes that it lacks",
             takeover,
         )
     others = (shard[0].address for shard in seen.live_shards() if shard[0] is not primary)

@@ -106,10 +106,16 @@ class LostFiles:
         if world.now >= self._takeover_at:
             if self._is_lone_primary(self._victim):
                 self._start_empty(self._victim)
-            heirs = [name for name in world.hosts if world.view(name).me.primary == primary.id]
+            voters = world.view(self._mate).voter_list.ids
+            stopped = [self._victim] if world.id(self._victim) in voters and len(voters) <= 2 else []
+            world.crash(*stopped)  # ``check`` always advises that, but with more voters it is not needed.
+            heirs = [name for name in world.up() if world.view(name).me.primary == primary.id]
             best = max(heirs, key=lambda name: (world.machine(name).position.term, len(world.stores[name].log)))
             world.note(f"takeover by {best}")
             world.order(best, Failover(takeover=True))
+            if stopped:
+                world.wait(2 * world.shape.node_timeout)
+                world.restart(*stopped)
         return f"the shard of {self._mate} has no primary"
 
     def _is_lone_primary(self, name):
