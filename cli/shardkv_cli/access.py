@@ -49,7 +49,7 @@ def access_options[R](command: Callable[..., R]) -> Callable[..., R]:
         default=5.0,
         show_default=True,
         metavar="SECONDS",
-        help="Timeout for each reply from a node.",
+        help="Timeout for each reply from a node, and again for each 10 MB of a request.",
     )
     @click.option(
         "--tls",

@@ -27,6 +27,8 @@ READ_SIZE = 65536
 PORTION = 500  # requests that are sent at once
 #: So many bytes fit into the buffers of a connection, even if the node does not read.
 _BUFFERED = 16384
+#: A node gets another timeout for each so many bytes of requests, which it must also sync and replicate.
+_BYTES_A_TIMEOUT = 10 * 2**20
 # Enough to be quick on a cluster of a thousand nodes, and far from the usual limit of 1024 open files.
 AT_ONCE = 100
 #: OpenSSL's X509_V_ERR_CERT_HAS_EXPIRED.
@@ -114,14 +116,15 @@ class Client:
 
     async def exchange(self, data: bytes, count: int) -> list[Reply]:
         """As ``many``, for so many requests that are encoded already."""
+        timeout = self.timeout * (1 + len(data) // _BYTES_A_TIMEOUT)
         try:
-            with trio.fail_after(self.timeout):
+            with trio.fail_after(timeout):
                 if len(data) > _BUFFERED:
                     return await self._receive_while_sending(data, count)
                 await self._stream.send_all(data)
                 return await self._receive(count)
         except trio.TooSlowError:
-            raise NoAnswer(f"{self.address} did not answer within {self.timeout:g} s") from None
+            raise NoAnswer(f"{self.address} did not answer within {timeout:g} s") from None
         except trio.BrokenResourceError, trio.ClosedResourceError:
             raise Closed(f"{self.address} closed the connection") from None
         except hiredis.ProtocolError as error:

@@ -156,19 +156,21 @@ class AppendOnly:
         progress = engine.readiness.progress
         if not engine.readiness.loading or progress is None:
             return
-        started = clock.stopwatch()
+        started = base_ended = clock.stopwatch()
+        base_size = 0 if source.manifest.base is None else source.size(source.manifest.base)
         gc.disable()  # everything allocated now is long-lived
         try:
             loader = AofLoader(engine, source, self._disk, self._log, fast_path=engine.fast_path)
             for offset in loader.steps(repair=source is self.folder):
                 progress.loaded = offset
+                base_ended = clock.stopwatch() if offset <= base_size else base_ended
                 await trio.lowlevel.checkpoint()
             self._timed = loader.timed
         finally:
             gc.enable()
             gc.freeze()
         if source is self.folder:
-            self._rewriter.replay_time.seconds = clock.stopwatch() - started
+            self._rewriter.replay_time.seconds = clock.stopwatch() - base_ended
             engine.replication.history.written = loader.marks.written
             self.point, self.writer.checksum = loader.point, loader.checksum
             engine.replication.earlier_copies = self._whole.found_copies(is_intact=loader.point is not None)

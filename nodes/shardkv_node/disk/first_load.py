@@ -50,6 +50,7 @@ class FirstLoad:
         self._log = log
         self._source: AofFolder | None = None  #: None for the snapshot
         self._must_be_same: FoundAof | None = None  #: the AOF, if the snapshot must have the same data
+        self._passed_over: FoundAof | None = None  #: the AOF, if it is as recent as the node's last snapshot
         self._is_snapshot_foreign = False  #: it was put in the place of the one that the AOF records
 
     def open(self) -> None:
@@ -86,7 +87,7 @@ class FirstLoad:
     async def load(self) -> None:
         """Load the data, and start the AOF if it is on. Raises LoadFault."""
         is_from_own_aof = self._source is self._append_only.folder
-        await (self._snapshots.load() if self._source is None else self._append_only.load(self._source))
+        await (self._load_snapshot() if self._source is None else self._append_only.load(self._source))
         try:
             if is_from_own_aof:
                 await self._compare_snapshot(is_later=self._files.aof_loaded())
@@ -98,6 +99,15 @@ class FirstLoad:
             await self._append_only.start(has_loaded_it=is_from_own_aof)
         elif is_from_own_aof:
             self._append_only.leave_files()
+
+    async def _load_snapshot(self) -> None:
+        try:
+            await self._snapshots.load()
+        except LoadFault as fault:
+            if self._passed_over is None:
+                raise
+            way = f"To load the AOF {self._passed_over.path} instead, move the snapshot elsewhere"
+            raise LoadFault(f"{str(fault).rstrip('.')}. {way}.") from fault
 
     async def _compare_snapshot(self, *, is_later: bool) -> None:
         """``is_later``: another server has left both files, and has written the snapshot last. Raises LoadFault and
@@ -171,6 +181,7 @@ class FirstLoad:
             )
         elif choice is Choice.SNAPSHOT and snapshot is not None:
             self._is_snapshot_foreign = aof.has_record and aof.relation is None
+            self._passed_over = aof if aof.has_record and not aof.is_outdated else None
             if not aof.has_record:
                 way = " It moves to replaced-data, from where preload-file can load it." * self._config.appendonly
                 self._log("warning", f"The AOF {aof.path} is not loaded without appendonly yes.{way}")

@@ -3,6 +3,7 @@
 Each is passed to the cluster state machine as an order, and the machine supplies the reply.
 """
 
+from collections.abc import Callable
 from ipaddress import ip_address
 from typing import Any
 
@@ -18,13 +19,32 @@ from ...state.late_modules import orders
 from .cluster import after_persisting, cluster_port, count_in_slot
 
 _ADMIN = Flags.ADMIN | Flags.STALE | Flags.NO_ASYNC_LOADING
-#: How often CLUSTER FORGET looks whether a vote has been passed on, and how long it waits beyond two node timeouts.
-_VOTE_POLL_MS = 20
-_VOTE_PATIENCE_MS = 10_000
+#: How often a command that came too early looks whether it can run, and how long it waits beyond two node timeouts.
+_POLL_MS = 20
+_PATIENCE_MS = 10_000
 
 
 def _order(ctx: Context, order: Any) -> Reply:
     return after_persisting(ctx, cluster_port(ctx).order(order), done=True)
+
+
+def _postpone(ctx: Context, attempt: Callable[[Context], Reply], reason: str) -> Reply:
+    """Let the client wait for something that tools for Redis do not know of. It gets ``reason`` if that lasts."""
+    deadline = ctx.now + 2 * ctx.config.cluster_node_timeout + _PATIENCE_MS
+    late = ReplyError(f"ERR {reason}. Try again")
+    pending: Reply = ctx.block((), deadline, attempt, late, again=ctx.now + _POLL_MS, done=True)
+    return pending
+
+
+def _repeat_unless(ctx: Context, *, is_early: bool) -> Reply:
+    """Run a postponed command again, or else go on waiting."""
+    blocked = ctx.session.blocked
+    assert blocked is not None
+    if is_early:
+        blocked.again = ctx.now + _POLL_MS
+    else:  # A change of the cluster may serve other clients, which must not happen inside a retry.
+        ctx.observers.waiting.requeue(ctx.session, list(blocked.words))
+    return None
 
 
 def _text(word: bytes) -> str:
@@ -206,20 +226,10 @@ def _forget_voter(ctx: Context, node: str) -> Reply:
         )
 
     def attempt(ctx: Context) -> Reply:
-        view, blocked = port.machine.view, ctx.session.blocked
-        assert blocked is not None
-        if node not in view.nodes:
-            return OK
-        if node in view.voter_list.ids:
-            blocked.again = ctx.now + _VOTE_POLL_MS
-        else:  # A change of the cluster may serve other clients, which must not happen inside a retry.
-            ctx.observers.waiting.requeue(ctx.session, list(blocked.words))
-        return None
+        view = port.machine.view
+        return OK if node not in view.nodes else _repeat_unless(ctx, is_early=node in view.voter_list.ids)
 
-    late = ReplyError("ERR Can't forget a voter: the other voters have not agreed on its replacement. Try again")
-    deadline = ctx.now + 2 * ctx.config.cluster_node_timeout + _VOTE_PATIENCE_MS
-    pending: Reply = ctx.block((), deadline, attempt, late, again=ctx.now + _VOTE_POLL_MS, done=True)
-    return pending
+    return _postpone(ctx, attempt, "Can't forget a voter: the other voters have not agreed on its replacement")
 
 
 @command("CLUSTER GIVEUP", value("node-id"), flags=_ADMIN, group="cluster", since="8.10.0")
@@ -270,7 +280,15 @@ def cluster_failover(ctx: Context, words: list[bytes]) -> Reply:
     how = words[2].upper() if len(words) == 3 else b""
     if how not in (b"", b"FORCE", b"TAKEOVER"):
         raise SyntaxFault
+    if not how and _awaits_aof(ctx):
+        reason = "This replica is still writing its AOF after a full sync, so it cannot be elected yet"
+        return _postpone(ctx, lambda ctx: _repeat_unless(ctx, is_early=_awaits_aof(ctx)), reason)
     return _order(ctx, orders.Failover(force=how == b"FORCE", takeover=how == b"TAKEOVER"))
+
+
+def _awaits_aof(ctx: Context) -> bool:
+    """Whether this replica has all writes, but may not join the in-sync set yet. A failover would pause in vain."""
+    return ctx.config.durability == "quorum" and ctx.replication.linked and ctx.readiness.aof.awaiting_base
 
 
 @command(
@@ -302,12 +320,15 @@ def cluster_setvoters(ctx: Context, words: list[bytes]) -> Reply:
 )
 def cluster_reset(ctx: Context, words: list[bytes]) -> Reply:
     """Resets this node: it forgets all other nodes and its slots."""
-    cluster_port(ctx)
+    machine = cluster_port(ctx).machine
     if len(words) > 3:
         raise WrongSubcommand("CLUSTER", words[1])
     reset_type = words[2].upper() if len(words) == 3 else b"SOFT"
     if reset_type not in (b"HARD", b"SOFT"):
         raise SyntaxFault
+    if machine.is_leaving_voters and not ctx.inside:
+        reason = "This node has lost its slots, but the other voters have not agreed on its replacement"
+        return _postpone(ctx, lambda ctx: _repeat_unless(ctx, is_early=machine.is_leaving_voters), reason)
     return _order(ctx, orders.ResetNode(reset_type == b"HARD", _empty(ctx)))
 
 

@@ -434,8 +434,10 @@ class Replication:
 
     @property
     def _is_quiet(self) -> bool:
-        """Whether it sends no PING. One that the successor of a failover lacks costs the other nodes a full sync."""
-        return self.address is not None or self.failover.waiting or self._readiness.pausing.is_for_failover
+        """Whether it sends no PING. One that the successor of a failover lacks, or the last snapshot of this node,
+        costs the other nodes a full sync."""
+        is_handing_over = self.failover.waiting or self._readiness.pausing.is_for_failover
+        return self.address is not None or is_handing_over or self.stopping.has_stopped
 
     @property
     def _keeps_backlog(self) -> bool:

@@ -87,6 +87,7 @@ class Stopping:
         self._after_clients: _Request | None = None  #: This shutdown waits for its clients to move.
         self._failover: _Request | None = None  #: This shutdown waits for a successor.
         self._after_aof: _Request | None = None  #: This shutdown waits for the initial AOF.
+        self.has_stopped = False  #: the node has written its files for the last time
         self._config = config
         self._world = world
         self._readiness = readiness
@@ -269,6 +270,7 @@ class Stopping:
         if self._readiness.is_replica and self._config.durability == "quorum":
             self._downstream.transport.break_link()  # or its primary's replies would wait while it saves
         self._world.shutdown(save=request.save, force=request.force)
+        self.has_stopped = True
         return True
 
     @property

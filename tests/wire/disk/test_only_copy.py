@@ -147,15 +147,30 @@ def test_a_clean_restart_keeps_what_only_the_snapshot_has_and_leaves_no_copy(tmp
 
 
 def test_a_clean_restart_of_a_standalone_node_needs_no_full_sync():
-    with Node(save="3600 1") as primary, Node(save="3600 1", replicaof=f"127.0.0.1 {primary.port}") as replica:
+    """A PING to the replica becomes due during the primary's last save."""
+    with (
+        Node(save="3600 1", repl_ping_replica_period=1, repl_diskless_sync_delay=0) as primary,
+        Node(save="3600 1", replicaof=f"127.0.0.1 {primary.port}") as replica,
+    ):
+        with replica.client() as client:
+            wait_for(lambda: link_is_up(client))
         for number, node in enumerate((replica, primary)):
             with primary.client() as client:
                 client.must("SET", "a", number)
                 wait_for(lambda: client.must("WAIT", 1, 100))
+                client.must("CONFIG", "SET", "rdb-key-save-delay", 1_200_000 * number)
             node.terminate()
             node.start()
             with primary.client() as client:
                 wait_for(lambda: replication(client, "stats")["sync_partial_ok"] == "1")
+
+
+def test_a_damaged_snapshot_beside_an_aof_with_its_data_names_that_way_on(tmp_path):
+    run(tmp_path, "a")
+    os.truncate(tmp_path / "dump.rdb", 20)
+    assert "instead, move the snapshot elsewhere" in refusal(tmp_path)
+    (tmp_path / "dump.rdb").rename(tmp_path / "elsewhere")
+    assert run(tmp_path) == "a"
 
 
 def test_a_start_says_how_to_go_back_to_the_snapshot_that_it_passes_over(tmp_path):

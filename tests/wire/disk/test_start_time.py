@@ -65,7 +65,9 @@ def test_bgsave_interrupts_an_automatic_rewrite_unless_the_user_has_asked_for_th
             assert "Another child process is active" in client("BGSAVE").text
         else:
             assert client("BGSAVE") == "Background saving started"
-            wait_for(lambda: "saving terminated with success" in node.log and "AOF rewrite finished successfully" in node.log)
+            wait_for(
+                lambda: "saving terminated with success" in node.log and "AOF rewrite finished successfully" in node.log
+            )
         node.kill()
 
 

@@ -1,5 +1,8 @@
 """A cluster that redis-cli has formed from nodes with default options has voters that follow its primaries."""
 
+import os
+import re
+import signal
 from contextlib import ExitStack
 from functools import partial
 
@@ -63,6 +66,32 @@ def test_each_primary_may_stop_right_after_its_failover(formed):
         primary.terminate()
     until_served(replicas)
     until_voters(replicas, replicas)
+
+
+def test_each_primary_may_be_reset_right_after_its_failover(formed):
+    primaries, replicas = formed
+    for replica in replicas:
+        assert ask(replica, "CLUSTER", "FAILOVER") == "OK"
+    for primary in primaries:
+        wait_for(lambda primary=primary: ask(primary, "ROLE")[0] == b"slave", 30)
+        assert ask(primary, "CLUSTER", "RESET", "HARD") == "OK"
+    until_served(replicas)
+
+
+def test_a_failover_waits_until_its_replica_has_rewritten_its_aof_after_a_full_sync(formed):
+    (primary, *_), (replica, *_) = formed
+    ask(replica, "CONFIG", "SET", "rdb-key-save-delay", 600_000_000)
+    ask(replica, "CLUSTER", "RESYNC")
+    wait_for(lambda: b"aof_rewrite_in_progress:1" in ask(replica, "INFO", "persistence"), 30)
+    wait_for(lambda: b"master_link_status:up" in ask(replica, "INFO", "replication"), 30)
+    with replica.client() as client:
+        client.send("CLUSTER", "FAILOVER")
+        wait_for(lambda: b"blocked_clients:1" in ask(replica, "INFO", "clients"))
+        assert ask(primary, "SET", KEYS[0], "kept") == "OK"
+        ask(replica, "CONFIG", "SET", "rdb-key-save-delay", 0)
+        os.kill(int(re.findall(r"rewriting started by pid (\d+)", replica.log)[-1]), signal.SIGKILL)
+        assert client.reply() == "OK"
+    wait_for(lambda: ask(replica, "ROLE")[0] == b"master", 30)
 
 
 def test_takeover_is_enough_after_the_loss_of_all_primaries(formed):
