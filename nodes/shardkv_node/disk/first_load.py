@@ -107,7 +107,7 @@ class FirstLoad:
             if self._passed_over is None:
                 raise
             way = f"To load the AOF {self._passed_over.path} instead, move the snapshot elsewhere"
-            raise LoadFault(f"{str(fault).rstrip('.')}. {way}.") from fault
+            raise LoadFault(f"{str(fault).rstrip('.')}. {way}") from fault
 
     async def _compare_snapshot(self, *, is_later: bool) -> None:
         """``is_later``: another server has left both files, and has written the snapshot last. Raises LoadFault and

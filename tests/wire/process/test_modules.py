@@ -66,7 +66,7 @@ def test_a_loaded_module_is_kept_by_config_rewrite_and_needed_by_its_snapshot(tm
         words = [*Node.program, "--dir", str(tmp_path), "--bind", "127.0.0.1", "--port", str(node.port)]
         from_aof, from_snapshot = (
             subprocess.run([*words, *more], capture_output=True, text=True, timeout=60, check=False)
-            for more in ((), ("--appendonly", "no"))
+            for more in (("--appendonly", "yes"), ("--appendonly", "no"))
         )
     assert from_aof.returncode == from_snapshot.returncode == 1
     assert "load its module with --loadmodule" in from_aof.stdout
