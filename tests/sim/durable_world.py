@@ -351,6 +351,8 @@ class DurableWorld(Cluster):
     def _discard_copy(self, host: Host) -> None:
         store = self.stores[host.name]
         self._renew(store)
+        for replica in self.stores.values():  # A frozen one finds its link closed too.
+            replica.linked = "" if replica.linked == host.name else replica.linked
         store.backlog_from = 0
         store.log, store.whole, store.state, store.linked, store.is_discarded = [], False, None, "", True
         store.loaded_at = self.now + self.full_sync_seconds + self.rng.random()

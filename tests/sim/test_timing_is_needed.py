@@ -29,6 +29,7 @@ TESTS = {
     "RECHECK": (0, "timing", "dead_peer_is_dialled"),
     "QUICK_ANSWER": (NEVER, "overload", "a_few_at_a_time"),
     "INSIST": (NEVER, "failover", "loss_of_its_question"),
+    "JUST_HEARD": (NEVER, "following", "only_a_second"),
     "SLOW_ANSWER": (0, "timing", "dead_peer_is_dialled"),
     "GIVE_UP": (NEVER, "acceptors", "given_up"),
     "LONGEST_HANDSHAKE": (0, "patience", "for_its_handshake"),

@@ -55,7 +55,7 @@ def test_a_loaded_module_is_kept_by_config_rewrite_and_needed_by_its_snapshot(tm
     class WithFile(Node):
         program = (*Node.program, str(file))
 
-    with WithFile(dir=str(tmp_path)) as node:
+    with WithFile(dir=str(tmp_path), appendonly="yes") as node:
         with node.client() as client:
             client.must("MODULE", "LOAD", SAMPLE, "sample-step", 3)
             client.pipeline([["SAMPLE.PUSH", "a", "x"], ["SAVE"], ["CONFIG", "REWRITE"]])
