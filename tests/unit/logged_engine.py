@@ -5,6 +5,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, cast
 
+import pytest
 from shardkv_node.disk.aof import AppendOnly
 from shardkv_node.disk.aof_loading import AofLoader
 from shardkv_node.disk.durable_files import Disk
@@ -81,7 +82,8 @@ class Logged:
         if engine.readiness.loading:
             engine.end_loading()
         snapshots.files.aof_loaded()
-        self.log.start(has_loaded_it=True)
+        with pytest.raises(StopIteration):  # Without a large base to write, the start needs no event loop.
+            self.log.start(has_loaded_it=True).send(None)
 
     def _log(self, level: str, text: str) -> None:
         self.told.append(text)
