@@ -288,13 +288,12 @@ class Index:
         source = self.source(key)
         if source is not None and (self._filter is None or self._filter(source.lookup)):
             prepared = self._prepare(source)
-            if prepared is not None:
-                before = self.memory() if _is_bulky(prepared) else None
-                self._add(source, prepared)
-                if before is not None:
-                    self._large[self.last_id] = max(0, self.memory() - before)
-                if slow := [(field, steps) for field, _, steps in prepared if type(steps) is GeneratorType]:
-                    return self._add_slowly(self.last_id, key, slow)
+            before = self.memory() if _is_bulky(prepared) else None
+            self._add(source, prepared)
+            if before is not None:
+                self._large[self.last_id] = max(0, self.memory() - before)
+            if slow := [(field, steps) for field, _, steps in prepared if type(steps) is GeneratorType]:
+                return self._add_slowly(self.last_id, key, slow)
         return None
 
     def _add_slowly(self, doc: int, key: bytes, fields: list[tuple[Field, Any]]) -> Iterator[None]:
@@ -311,8 +310,8 @@ class Index:
         for scope in (None, field.name):
             self.failures[scope] = Failures(self.failures[scope].count + 1, failure.text, key)
 
-    def _prepare(self, source: Source) -> list[tuple[Field, list[Any], Any]] | None:
-        """Each field with its values as stored and as converted; None if one of them keeps the document out."""
+    def _prepare(self, source: Source) -> list[tuple[Field, list[Any], Any]]:
+        """Each field with its values as stored and as converted. A field whose value does not fit is left out."""
         found = []
         for field in self.schema.fields.values():
             values = source.values(field.path)
@@ -326,9 +325,8 @@ class Index:
                     prepared = self.fields[field.name].prepare(values)
             except Unindexable as failure:
                 self._count_failure(field, failure, source.key)
-                if failure.whole and values != [b""]:  # Programs write an empty value for one that is missing.
-                    return None
-            found.append((field, values, prepared))
+            else:
+                found.append((field, values, prepared))
         return found
 
     def _add(self, source: Source, fields: list[tuple[Field, list[Any], Any]]) -> None:

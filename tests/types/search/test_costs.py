@@ -47,7 +47,7 @@ def test_a_write_and_info_touch_only_the_indexes_concerned(client, monkeypatch):
     assert statistic(client, "used_memory_indexes") == sum(index.memory() for index in indexes.values())
     client("FT.DROPINDEX", "all")
     client("HSET", "t7:b", "n", 1)
-    assert client("FT.SEARCH", 7, "*", "NOCONTENT") == [1, "t7:b"]
+    assert client("FT.SEARCH", 7, "@n:[-inf inf]", "NOCONTENT") == [1, "t7:b"]
     assert statistic(client, "errors_indexing_failures") == 1
 
 

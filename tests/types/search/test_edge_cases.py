@@ -76,7 +76,7 @@ def test_what_redis_refuses_is_refused(client: Any, line: str, error: str) -> No
 @pytest.mark.parametrize(("tags", "found"), [("[true]", 1), ('[["a"]]', 1), ('["a", true]', 0), ('[["a"], ["b"]]', 0)])
 def test_several_matches_of_a_tag_path_must_be_strings(client: Any, tags: str, found: int) -> None:
     ask(client, f"JSON.SET doc $.tags '{tags}'")
-    assert ask(client, "FT.SEARCH j * LIMIT 0 0") == [found]
+    assert len(ask(client, "FT.TAGVALS j tag")) == found
     assert client.info("search")["search_fields_tag"] == {"Tag": 2, "IndexErrors": 1 - found}
 
 

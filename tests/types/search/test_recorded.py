@@ -15,6 +15,10 @@ def _rows(reply: Any) -> list[str]:
     return sorted(map(pformat, reply.get("+results", []) if isinstance(reply, dict) else reply[1:]))
 
 
+def _total(reply: Any) -> int:
+    return reply["+total_results"] if isinstance(reply, dict) else reply[0]
+
+
 def _same_rows(want: Any, have: Any) -> bool:
     """Whether only the total or the order differs."""
     return not isinstance(have, str) and _rows(want) == _rows(have)
@@ -71,7 +75,17 @@ KNOWN = (
     Difference("groups of nested arrays stay apart", "json: values", "FT.AGGREGATE.*GROUPBY.*DIALECT [34]"),
     Difference("groups come in the order of their first row", "json", "FT.AGGREGATE.*GROUPBY", accept=_same_rows),
     Difference("a prefix of one letter finds its terms", "query: (prefix|spaces)", r"FT.SEARCH \w+ (@g:{)?\w\*"),
-    Difference("an empty value keeps only its field out", "geo: forms", r"FT.SEARCH a \* "),
+    Difference(
+        "a value that does not fit keeps only its field out",
+        "geo: forms|documents: which keys|vectors: what is no|json: which documents",
+        r"FT.SEARCH a (\*|hello NOCONTENT)",
+        accept=lambda want, have: _total(have) > _total(want),
+    ),
+    Difference(
+        "such a document is counted",
+        "documents: which keys|query: geo|info: fields|vectors: what is no",
+        "FT.INFO|EVAL.*num_docs",
+    ),
     # More is accepted
     Difference(
         "tag lists: accepted, or refused earlier", "query", r".*:{.*DIALECT 1|.*{'x-1'}", accept=_was_syntax_error

@@ -215,7 +215,24 @@ def test_an_escaped_line_break_separates_no_words():
     assert found(indexed([{"text": "re\\\nfund"}, {"text": "re\nfund"}]), "refund") == [0]
 
 
-def test_an_empty_value_keeps_only_its_field_out():
-    client = indexed([{"text": "lamp", "price": "", "at": ""}, {"text": "lamp", "price": 1}])
+@pytest.mark.parametrize("value", ["", "on request"])
+def test_a_value_that_does_not_fit_keeps_only_its_field_out(value):
+    client = indexed([{"text": "lamp", "price": value, "at": value}, {"text": "lamp", "price": 1}])
     assert (found(client, "lamp"), found(client, "@price:[-inf inf]")) == ([0, 1], [1])
     assert int(client.ft("i").info()["hash_indexing_failures"]) > 0
+
+
+@pytest.mark.parametrize("sortable", [[], ["SORTABLE"]])
+@pytest.mark.parametrize("wrong", ['"on request"', '{"net": 1}', '["a", 1]'])
+def test_a_document_with_a_value_of_the_wrong_type_is_sorted_last(wrong, sortable):
+    client = shardkv.client(decode_responses=True, protocol=2)
+    for name, kind, path in ("h", "HASH", "price"), ("j", "JSON", "$.price"):
+        client.execute_command("FT.CREATE", name, "ON", kind, "SCHEMA", path, "AS", "price", "NUMERIC", *sortable)
+    for number, price in enumerate([2, wrong, 1]):
+        client.hset(f"h{number}", "price", price)
+        client.execute_command("JSON.SET", f"j{number}", "$", f'{{"price": {price}}}')
+    for name in "hj":
+        reply = client.execute_command("FT.SEARCH", name, "*", "NOCONTENT", "SORTBY", "price")
+        assert reply == [3, f"{name}2", f"{name}0", f"{name}1"]
+        request = f"FT.AGGREGATE {name} * GROUPBY 0 REDUCE COUNT 0 AS count REDUCE SUM 1 @price AS sum"
+        assert client.execute_command(*request.split()) == [1, ["count", "3", "sum", "3"]]

@@ -11,12 +11,11 @@ if TYPE_CHECKING:
 
 
 class Unindexable(Exception):
-    """A value does not fit its field. With ``whole`` the document stays out of the index, else only this field."""
+    """A value does not fit its field, which therefore stays out of the index."""
 
-    def __init__(self, text: str, whole: bool = True) -> None:
+    def __init__(self, text: str) -> None:
         super().__init__(text)
         self.text = text
-        self.whole = whole
 
 
 class FieldIndex(ABC):

@@ -47,7 +47,7 @@ class ShapeIndex(FieldIndex):
         try:
             shape = yield from read_shape(text, self._spherical)
         except BadShape as error:
-            raise Unindexable(f"Error indexing geoshape: {error}", whole=False) from None
+            raise Unindexable(f"Error indexing geoshape: {error}") from None
         yield from shape.take_apart()
         return shape
 
