@@ -73,8 +73,7 @@ def require_as_safe(before: ClusterModel, after: ClusterModel, wants: Goal, node
             f"shards with {wants.replicas} replica(s) refuse writes, because min-replicas-to-write is {needed}: give a "
             "higher --replicas"
         )
-    # The nodes that are about to join have no voters yet.
-    needs_most_nodes = any(node.quorum for node in answering) and not any(node.voters_record_sets for node in answering)
+    needs_most_nodes = any(node.needs_most_nodes and node.line.slots for node in answering)
     if needs_most_nodes and (host := _vital_host(after.members)) and not _vital_host(before.members):
         raise Unchanged(
             f"{host} would have at least half of all nodes, so with durability quorum its loss would stop the cluster"
