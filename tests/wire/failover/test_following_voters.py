@@ -78,20 +78,43 @@ def test_each_primary_may_be_reset_right_after_its_failover(formed):
     until_served(replicas)
 
 
-def test_a_failover_waits_until_its_replica_has_rewritten_its_aof_after_a_full_sync(formed):
-    (primary, *_), (replica, *_) = formed
+def stall_after_a_full_sync(replica):
     ask(replica, "CONFIG", "SET", "rdb-key-save-delay", 600_000_000)
     ask(replica, "CLUSTER", "RESYNC")
     wait_for(lambda: b"aof_rewrite_in_progress:1" in ask(replica, "INFO", "persistence"), 30)
     wait_for(lambda: b"master_link_status:up" in ask(replica, "INFO", "replication"), 30)
+
+
+def let_it_rewrite(replica):
+    ask(replica, "CONFIG", "SET", "rdb-key-save-delay", 0)
+    os.kill(int(re.findall(r"rewriting started by pid (\d+)", replica.log)[-1]), signal.SIGKILL)
+
+
+def test_a_waiting_failover_ends_with_its_client_or_at_its_deadline(formed):
+    _, (replica, *_) = formed
+    stall_after_a_full_sync(replica)
+    with replica.client() as leaving:
+        leaving.send("CLUSTER", "FAILOVER")
+        wait_for(lambda: b"blocked_clients:1" in ask(replica, "INFO", "clients"))
+    wait_for(lambda: b"blocked_clients:0" in ask(replica, "INFO", "clients"))
+    with replica.client(timeout=90) as client:
+        assert "still writing its AOF" in client("CLUSTER", "FAILOVER").text
+    let_it_rewrite(replica)
+    wait_for(lambda: b"durability_in_sync:1" in ask(replica, "INFO", "replication"), 30)
+    assert "Manual failover" not in replica.log
+
+
+def test_a_failover_waits_until_its_replica_has_rewritten_its_aof_after_a_full_sync(formed):
+    (primary, *_), (replica, *_) = formed
+    stall_after_a_full_sync(replica)
     with replica.client() as client:
         client.send("CLUSTER", "FAILOVER")
         wait_for(lambda: b"blocked_clients:1" in ask(replica, "INFO", "clients"))
         assert ask(primary, "SET", KEYS[0], "kept") == "OK"
-        ask(replica, "CONFIG", "SET", "rdb-key-save-delay", 0)
-        os.kill(int(re.findall(r"rewriting started by pid (\d+)", replica.log)[-1]), signal.SIGKILL)
+        let_it_rewrite(replica)
         assert client.reply() == "OK"
     wait_for(lambda: ask(replica, "ROLE")[0] == b"master", 30)
+    assert "Manual failover" in replica.log
 
 
 def test_takeover_is_enough_after_the_loss_of_all_primaries(formed):
