@@ -170,7 +170,7 @@ class AppendOnly:
             gc.enable()
             gc.freeze()
         if source is self.folder:
-            self._rewriter.replay_time.seconds = clock.stopwatch() - base_ended
+            self._rewriter.replay_time.begin(clock.stopwatch() - base_ended)
             engine.replication.history.written = loader.marks.written
             self.point, self.writer.checksum = loader.point, loader.checksum
             engine.replication.earlier_copies = self._whole.found_copies(is_intact=loader.point is not None)
@@ -186,6 +186,8 @@ class AppendOnly:
             if self._is_derived and not has_loaded_it:
                 self._rewriter.open_configured_folder()
                 self.folder.tidy()
+                if self._files.is_aof_in_snapshot() and not self._config.aof_disable_auto_gc:
+                    self.folder.delete_all()  # The disk may have no room for a third copy of the data.
             for size in self._start("on server start", needs_base=not (has_loaded_it and self.folder.manifest.parts)):
                 if size > _WRITTEN_AT_ONCE:
                     if not engine.readiness.loading:
@@ -216,6 +218,7 @@ class AppendOnly:
         if needs_base:
             self._files.before_new_aof()
             self._whole.withdraw()
+            self._rewriter.replay_time.begin(0.0)
             manifest = manifest.rewritten(preamble=self._config.aof_use_rdb_preamble, appending=False)
             assert manifest.base is not None
             self._log("notice", f"Creating AOF base file {manifest.base.name} {occasion}")

@@ -10,7 +10,7 @@ from typing import Final
 from shardkv.persist.aof.manifest import Manifest, Part
 from shardkv.utf8 import to_bytes
 
-from .durable_files import Disk, FileLock, Unsynced
+from .durable_files import Disk, FileLock, Unsynced, sync_folder
 from .found_files import read_manifest
 from .loading import LoadFault
 
@@ -116,6 +116,16 @@ class AofFolder:
         if self.manifest.parts:
             self.store(self.manifest.emptied())
         return all(self.delete(self.path(part)) for part in self.manifest.history)
+
+    def delete_all(self) -> None:
+        """Delete the manifest durably, and then its files. A start then finds no AOF, whereas after ``empty`` it finds
+        one without keys. Raises OSError."""
+        emptied = self.manifest.emptied()
+        self._disk.delete(self.path(emptied.file_name))
+        self.manifest = emptied.without_history()
+        sync_folder(self.folder)
+        for part in emptied.history:
+            self.delete(self.path(part))
 
     def store(self, manifest: Manifest) -> None:
         """Write this manifest, whose files must be on disk. On OSError the old one remains."""

@@ -80,8 +80,7 @@ class AofRewriter:
         self._stop_recording = stop_recording
         self._is_preparing = False  #: a rewrite is due, and waits for an fsync of the current file
         self._base_changes = 0  #: the change counter of the data that the last child has written
-        self._counted_size = 0  #: of the AOF, when ``replay_time`` was last brought up to date
-        self.replay_time = ReplayTime()
+        self.replay_time = ReplayTime(self._write_seconds)
         self.installer = StepRunner()
         self.folder = self.configured_folder()
 
@@ -125,15 +124,12 @@ class AofRewriter:
         is_automatic = config.auto_aof_rewrite_percentage and not config.is_given(Config.auto_aof_rewrite_min_size)
         if not is_automatic or not state.enabled or state.awaiting_base:
             return False
-        if state.size != self._counted_size:
-            self._count_replay_time()
-        return self.replay_time.is_too_long(state.base_size)
+        return self.replay_time.is_too_long(state.size, state.base_size)
 
-    def _count_replay_time(self) -> None:
+    def _write_seconds(self) -> float:
         table, counted = self._engine.commands.names.table, self._engine.statistics.stats.by_command
         writes = (stats for name, stats in counted.items() if (command := table.get(name)) and command.is_write)
-        self.replay_time.count(sum(stats.microseconds for stats in writes) / 1e6)
-        self._counted_size = self._state.size
+        return sum(stats.microseconds for stats in writes) / 1e6
 
     async def _sync_and_start(self) -> None:
         await self._writer.syncer.sync_ahead()
@@ -155,8 +151,7 @@ class AofRewriter:
         """Start a rewrite in a child. Logs and raises OSError."""
         self.installer.finish()
         self._state.began()
-        self._count_replay_time()
-        self.replay_time.seconds = 0.0
+        self.replay_time.begin(0.0)
         preamble = self._config.aof_use_rdb_preamble
         try:
             if self._is_beginning:

@@ -50,7 +50,7 @@ class FirstLoad:
         self._log = log
         self._source: AofFolder | None = None  #: None for the snapshot
         self._must_be_same: FoundAof | None = None  #: the AOF, if the snapshot must have the same data
-        self._passed_over: FoundAof | None = None  #: the AOF, if it is as recent as the node's last snapshot
+        self._passed_over: FoundAof | None = None  #: the AOF, if it can stand in for a snapshot that is damaged
         self._is_snapshot_foreign = False  #: it was put in the place of the one that the AOF records
 
     def open(self) -> None:

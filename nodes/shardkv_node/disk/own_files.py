@@ -174,13 +174,17 @@ class OwnFiles:
             return
         if not aof.manifest.parts or self._known_aofs.get(self._aof_path, ()) in (None, aof.end):
             return
-        present = fingerprint(self.snapshot_path)
-        found = aof.found(self._config, present)
-        if not (found.relation is Relation.SAME and self._is_known(present)):
-            self.replaced.keep_unloaded(
-                aof.files, clock.unix_ms() / 1000, f"The AOF {self._aof_path}", is_needed=not found.is_outdated
-            )
+        if not self.is_aof_in_snapshot():
+            is_needed = not aof.found(self._config, fingerprint(self.snapshot_path)).is_outdated
+            name = f"The AOF {self._aof_path}"
+            self.replaced.keep_unloaded(aof.files, clock.unix_ms() / 1000, name, is_needed=is_needed)
         self._known_aofs[self._aof_path] = aof.end
+
+    def is_aof_in_snapshot(self) -> bool:
+        """Whether the AOF on disk has the same data as a snapshot that the node has loaded or saved. Raises OSError."""
+        aof, present = self._stored_aof(), fingerprint(self.snapshot_path)
+        relation = None if aof is None else aof.found(self._config, present).relation
+        return relation is Relation.SAME and self._is_known(present)
 
     def _move_parts_aside(self) -> None:
         """A new AOF would overwrite the files of one whose manifest is lost, or append to them. Raises OSError."""

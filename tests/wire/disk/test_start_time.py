@@ -5,7 +5,7 @@ import pytest
 from tests.support.any_cluster import ask
 from tests.support.processes import Node, wait_for
 from tests.support.replication import replication
-from tests.wire.disk.runs import kept, running
+from tests.wire.disk.runs import kept, run, running
 
 pytestmark = pytest.mark.wire
 
@@ -100,3 +100,31 @@ def test_a_node_answers_while_it_writes_its_first_aof_from_a_snapshot(tmp_path, 
     with running(tmp_path) as client:
         assert client("DBSIZE") == 3000 + (not is_stopped)
     assert kept(tmp_path) == []
+
+
+def test_a_clean_restart_needs_no_room_for_a_third_copy_and_may_be_killed(tmp_path):
+    with running(tmp_path, rdbcompression="no") as client:
+        for key in range(30):
+            client.must("SET", key, bytes(100_000))
+    former = set(tmp_path.glob("appendonlydir/*.incr.aof"))
+    node = patched(ENDLESS_BASE, dir=str(tmp_path), rdbcompression="no")
+    node.begin()
+    try:
+        wait_for(lambda: "Creating AOF base file" in node.log)
+        assert [path.exists() for path in former] == [False]
+        node.kill()
+    finally:
+        node.stop()
+    with running(tmp_path) as client:
+        assert client("DBSIZE") == 30
+
+
+def test_a_snapshot_behind_a_new_symbolic_link_counts_as_put_in_place(tmp_path):
+    run(tmp_path, "a")
+    (tmp_path / "dump.rdb").rename(tmp_path / "backup")
+    run(tmp_path, "b")
+    run(tmp_path, "c", killed=True)
+    (tmp_path / "dump.rdb").unlink()
+    (tmp_path / "dump.rdb").symlink_to("backup")
+    assert run(tmp_path) == "a"
+    assert kept(tmp_path) == ["abc"]
