@@ -3,8 +3,10 @@
 import pytest
 
 from shardkv.cluster.bus.messages import AuthRequest
-from shardkv.cluster.orders import Failover
+from shardkv.cluster.orders import Failover, SetSlotImporting, SetSlotMigrating
+from shardkv.errors import ReplyError
 from shardkv.keyspace.slots import key_slot
+from shardkv.resp.replies import OK
 from tests.sim.elected_world import ElectedWorld
 
 #: Each call is a round trip to the shard of the second key.
@@ -51,6 +53,38 @@ def test_a_transaction_that_has_begun_is_answered_and_a_later_one_waits_for_the_
         world.run(10_000, lambda: first and later)
         assert (first, later, world.cluster.promotions) == ([[b":1\r\n"]], [[b"+OK\r\n"]], 1)
         assert values(world) == [b":1\r\n", b":2\r\n"]
+
+
+def open_slots(world, primary):
+    """The replies of a primary that is told to give the slot of b away, and to take that of a."""
+    other, name = owner(world, b"a").id, primary.host.name
+    orders = SetSlotMigrating(key_slot(b"{b}"), other), SetSlotImporting(key_slot(b"a"), other)
+    return [world.cluster.order(name, order) for order in orders]
+
+
+def test_the_successor_knows_the_slots_that_were_opened_while_writes_still_ran(seed):
+    with ElectedWorld(seed) as world:
+        old = owner(world, b"b")
+        [replica] = replicas_of(world, old)
+        begin_script(world, stalled_for=300)
+        fail_over(world, b"b")
+        world.run(1000, lambda: old.bridge.is_pausing)
+        assert open_slots(world, old) == [OK, OK]
+        world.run(5000, lambda: world.cluster.promotions)
+        view = world.cluster.view(replica)
+        assert (view.me.is_primary, [*view.migrating], [*view.importing]) == (True, [key_slot(b"b")], [key_slot(b"a")])
+
+
+def test_no_slot_is_opened_after_the_final_offset(seed):
+    """The successor would not know of it, although ASK may have sent a client to the target."""
+    with ElectedWorld(seed) as world:
+        old, requests = owner(world, b"b"), []
+        world.cluster.drops = lambda _, __, message: isinstance(message, AuthRequest) and not requests.append(message)
+        fail_over(world, b"b")
+        world.run(1000, lambda: requests)
+        assert [type(reply) for reply in open_slots(world, old)] == [ReplyError, ReplyError]
+        world.run(15_000, lambda: old.engine.readiness.pausing.until is None)
+        assert open_slots(world, old) == [OK, OK]
 
 
 def test_a_stalled_transaction_is_left_to_the_successor(seed):

@@ -197,7 +197,7 @@ def _flush_slots(core: Core, order: FlushSlots) -> Reply:
 
 
 def _set_slot_importing(core: Core, order: SetSlotImporting) -> Reply:
-    _primaries_only(core)
+    _check_may_open_slot(core)
     if core.view.holder(order.slot) == core.view.myself:
         raise ReplyError(f"ERR I'm already the owner of hash slot {order.slot}")
     source = known(core, order.source, f"ERR I don't know about node {order.source}")
@@ -208,7 +208,7 @@ def _set_slot_importing(core: Core, order: SetSlotImporting) -> Reply:
 
 
 def _set_slot_migrating(core: Core, order: SetSlotMigrating) -> Reply:
-    _primaries_only(core)
+    _check_may_open_slot(core)
     if core.view.holder(order.slot) != core.view.myself:
         raise ReplyError(f"ERR I'm not the owner of hash slot {order.slot}")
     target = known(core, order.target, f"ERR I don't know about node {order.target}")
@@ -274,6 +274,13 @@ def _take_slot(core: Core, view: ClusterView, slot: int) -> None:
 def _primaries_only(core: Core) -> None:
     if core.view.me.is_replica:
         raise ReplyError("ERR Please use SETSLOT only with masters.")
+
+
+def _check_may_open_slot(core: Core) -> None:
+    """After its final offset, a primary cannot tell its successor where the keys of a slot go (``succession.py``)."""
+    _primaries_only(core)
+    if core.manual.paused:
+        raise ReplyError("ERR A replica is taking over from this node. Send SETSLOT to the new primary")
 
 
 def _less(moves: Mapping[int, NodeId], slot: int) -> dict[int, NodeId]:

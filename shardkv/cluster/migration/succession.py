@@ -76,11 +76,12 @@ def _note_left(core: Core, before: ClusterView) -> None:
 
 
 def _renew(core: Core) -> None:
-    """Bring this primary's slot state up to date. A primary that is not confirmed, or is being replaced, must not add
-    to its replication stream. A replica that got more of it than the successor would need a full sync."""
+    """Bring this primary's slot state up to date. A primary that is not confirmed, or has told its successor its
+    final offset, must not add to its replication stream. A replica that got more of it than the successor would need a
+    full sync."""
     view, awaited, term = core.view, core.replies.order.copies, _term(core)
     is_new_term = core.succession.state is not None and core.succession.state.term != term
-    silent = not core.was_confirmed or core.manual.pausing_for is not None
+    silent = not core.was_confirmed or core.manual.paused
     if not silent and (view is not core.succession.stated_view or is_new_term or core.succession.taking):
         core.succession.stated_view, me = view, view.me
         core.succession.left = {
