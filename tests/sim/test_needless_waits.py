@@ -149,6 +149,17 @@ def test_a_new_primary_without_a_set_spares_no_read(seed):
     assert not until_it_refuses(world, "n1").allows_stale_read([b"0"])
 
 
+def test_a_planned_failover_refuses_no_request_on_slow_disks(seed):
+    world = patient_pair(seed)
+    assert world.order("n1", Failover()) == OK
+    world.until(lambda: world.view("n1").me.is_primary, 5, "it is elected", 0.0001)
+    for host in world.hosts.values():
+        host.disk_seconds = 0.4
+    acks = world.stores["n1"].quorum_acks
+    world.until(lambda: acks.order.refusal or acks.order.copies is not None, 10, "it has its first set", 0.01)
+    assert not acks.order.refusal
+
+
 # A restart without one replica --------------------------------------------------------------------------------------
 
 

@@ -32,6 +32,7 @@ TESTS = {
     "JUST_HEARD": (NEVER, "following", "only_a_second"),
     "SLOW_ANSWER": (0, "timing", "dead_peer_is_dialled"),
     "GIVE_UP": (NEVER, "acceptors", "given_up"),
+    "FIRST_SET": (0, "needless_waits", "slow_disks"),
     "LONGEST_HANDSHAKE": (0, "patience", "for_its_handshake"),
     "LONGEST_SEARCH_PAUSE": (NEVER, "timing", "searches"),
     "SCAN_PAUSE": (0, "timing", "burst_of_changes"),

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from ..leases.write_lease import granted_by_majority_until
 from ..phases import Phase, Reason, ReasonCode
-from ..timing import FIRST_REPLY, GATHERING, RENEWAL, SLOW_ANSWER
+from ..timing import FIRST_REPLY, FIRST_SET, GATHERING, RENEWAL, SLOW_ANSWER
 from ..voters.acceptors import is_majority_reachable
 from .in_sync import AwaitCopies, Copy
 from .leading import awaits_replicas, cannot_change_set
@@ -89,8 +89,8 @@ def _begin_term(core: Core) -> None:
     """Restart the clocks, because this node has become the primary, or has begun or ceased to lead."""
     replies = core.replies
     if replies.term is None or awaits_replicas(core):
-        grace = SLOW_ANSWER + GATHERING * awaits_replicas(core) if is_majority_reachable(core.view) else 0.0
-        replies.refuse_at = core.now + grace
+        grace = max(SLOW_ANSWER, min(FIRST_SET, core.settings.node_timeout)) + GATHERING * awaits_replicas(core)
+        replies.refuse_at = core.now + (grace if is_majority_reachable(core.view) else 0.0)
         replies.patient_until = core.now + SLOW_ANSWER + FIRST_REPLY * core.settings.node_timeout
     replies.term = core.as_primary.leadership.term
     replies.lacking_since = core.now if replies.term else inf
