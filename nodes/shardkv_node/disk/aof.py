@@ -222,8 +222,9 @@ class AppendOnly:
             manifest = manifest.rewritten(preamble=self._config.aof_use_rdb_preamble, appending=False)
             assert manifest.base is not None
             self._log("notice", f"Creating AOF base file {manifest.base.name} {occasion}")
-            checksum = RunningChecksum()
-            yield from self._rewriter.write_base(folder.path(manifest.base), self._rewriter.new_base(), checksum)
+            checksum, temporary = RunningChecksum(), self._rewriter.temporary_base(os.getpid())
+            yield from self._rewriter.write_base(temporary, self._rewriter.new_base(), checksum)
+            self._disk.rename(temporary, folder.path(manifest.base))
             self.writer.follow_base(checksum.end_file())
         fresh = manifest.current is None
         manifest = self._rewriter.with_increment(manifest) if fresh else manifest

@@ -273,12 +273,13 @@ class AofRewriter:
             self.folder.delete(path)
             raise
 
-    def _temporary_base(self, pid: int) -> Path:
+    def temporary_base(self, pid: int) -> Path:
+        """Where a process writes a base until that is complete. The next start deletes such a file."""
         return self.folder.path(f"temp-rewriteaof-bg-{pid}.{self.folder.manifest.name}")
 
     def _write_in_child(self, base: Snapshot | CommandSnapshot, report: Report) -> None:
         checksum = RunningChecksum()
-        for _ in self.write_base(self._temporary_base(os.getpid()), base, checksum, report):
+        for _ in self.write_base(self.temporary_base(os.getpid()), base, checksum, report):
             pass
         report.result = checksum.end_file()
 
@@ -289,7 +290,7 @@ class AofRewriter:
         """Install the child's output as the base, or discard it."""
         state = self._state
         state.installing = True
-        temporary = self._temporary_base(outcome.pid)
+        temporary = self.temporary_base(outcome.pid)
         ok, reason = outcome.ok, outcome.reason
         if ok:
             self._log("notice", "Background AOF rewrite terminated with success")

@@ -117,6 +117,7 @@ def test_a_clean_restart_needs_no_room_for_a_third_copy_and_may_be_killed(tmp_pa
         node.stop()
     with running(tmp_path) as client:
         assert client("DBSIZE") == 30
+    assert kept(tmp_path) == []
 
 
 def test_a_snapshot_behind_a_new_symbolic_link_counts_as_put_in_place(tmp_path):
