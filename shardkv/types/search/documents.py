@@ -180,7 +180,11 @@ class JsonSource(Source):
         matches = self._matches(name)
         if not matches:
             return None
-        return dumps(matches) if dialect >= MULTI_VALUE_DIALECT else scalar(matches[0])
+        if dialect >= MULTI_VALUE_DIALECT:
+            return dumps(matches)
+        field = self.schema.fields.get(name)
+        is_no_number = field is not None and field.kind == "NUMERIC" and isinstance(matches[0], str | dict)
+        return None if is_no_number else scalar(matches[0])
 
     def load_all(self, dialect: int = 1) -> dict[bytes, bytes]:
         [text] = select_texts(self._document, compile_path(b"$"))

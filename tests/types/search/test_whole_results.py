@@ -236,3 +236,14 @@ def test_a_document_with_a_value_of_the_wrong_type_is_sorted_last(wrong, sortabl
         assert reply == [3, f"{name}2", f"{name}0", f"{name}1"]
         request = f"FT.AGGREGATE {name} * GROUPBY 0 REDUCE COUNT 0 AS count REDUCE SUM 1 @price AS sum"
         assert client.execute_command(*request.split()) == [1, ["count", "3", "sum", "3"]]
+
+
+@pytest.mark.parametrize("load", ["", "LOAD 1 @price"])
+@pytest.mark.parametrize("wrong", ['"on request"', '{"net": 1}'])
+def test_exists_keeps_a_value_that_is_no_number_out_of_a_computation(wrong, load):
+    client = shardkv.client(decode_responses=True, protocol=2)
+    client.execute_command(*["FT.CREATE", "j", "ON", "JSON", "SCHEMA", "$.price", "AS", "price", "NUMERIC", "SORTABLE"])
+    for number, price in enumerate([2, wrong]):
+        client.execute_command("JSON.SET", number, "$", f'{{"price": {price}}}')
+    request = f"FT.AGGREGATE j * {load} FILTER exists(@price) FILTER @price>1"
+    assert client.execute_command(*request.split())[1:] == [["price", "2"]]
