@@ -59,19 +59,24 @@ class Relay:
             receiver.shutdown(socket.SHUT_WR)
 
 
-def announce_port(source, target, port):
+def announce_port(source, target, port, replicas):
+    """The target's replicas connect anew, and cannot take over until they are back in the in-sync set."""
     ask(target, f"CONFIG SET cluster-announce-port {port}")
     wait_for(lambda: f":{port}@" in ask(source, "CLUSTER NODES"), 30)
+    facts = f"master_port:{port}", "master_link_status:up", "durability_in_sync:1"
+    for replica in replicas:
+        wait_for(lambda replica=replica: all(says(replica, "INFO replication", fact) for fact in facts), 30)
+        wait_for(lambda: says(target, "INFO replication", f"durability_copies_in_sync:{1 + len(replicas)}"), 30)
 
 
 @contextmanager
-def stopped_at(source, target, word, *, is_reply=False):
-    """Move the slot, and hold the handover at a step for as long as the block runs."""
+def stopped_at(source, target, word, *, is_reply=False, replicas=()):
+    """Move the slot, and hold the handover at a step for as long as the block runs. ``replicas``: the target's."""
     relay = Relay(target.port)
     with relay.listener:
-        announce_port(source, target, relay.listener.getsockname()[1])
+        announce_port(source, target, relay.listener.getsockname()[1], replicas)
         begin(source, target, "b")
-        announce_port(source, target, target.port)
+        announce_port(source, target, target.port, replicas)
         relay.word, relay.is_reply = word, is_reply
         ask(source, "DEBUG SLOTMIGRATION PREVENT-PAUSE 0")
         try:
@@ -224,7 +229,7 @@ def test_no_write_is_lost_whenever_a_side_fails(durability, replicas, fault, vic
             target, third = [node for node in cluster.nodes if node.is_primary and node is not source]
             failing = (source, target)[victim]
             successors = cluster.replicas_of(failing)
-            with stopped_at(source, target, word, is_reply=is_reply):
+            with stopped_at(source, target, word, is_reply=is_reply, replicas=cluster.replicas_of(target)):
                 getattr(failing, fault)()
             wait_for(lambda third=third: ",fail " in ask(third, "CLUSTER NODES"), 30)
             for successor in successors:
