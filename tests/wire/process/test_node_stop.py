@@ -133,7 +133,8 @@ runpy.run_module("shardkv_cli.node", run_name="__main__")
                 "Node._open_endpoint",
                 "Node.serve",
                 "Node._run_tasks",
-                "AppendOnly.load",
+                "FirstLoad.load",
+                "AppendOnly.start",
                 "Supervisor.ready",
             )
         ),
