@@ -90,6 +90,14 @@ def test_a_primary_gets_no_lease_for_the_shard_that_it_led_on_its_older_disk():
     SmallLife(456715211).live()
 
 
+def test_takeover_replaces_a_primary_with_an_older_disk_in_a_shard_without_slots():
+    SmallLife(539376939, setup_of(539376939)).live()
+
+
+def test_a_forced_successor_that_never_led_may_keep_old_keys_of_its_shards_last_slot():
+    SmallLife(539376962, setup_of(539376962)).live()
+
+
 def test_the_only_voter_takes_no_write_on_an_older_disk_while_its_replicas_ignore_it():
     SmallLife(890990254).live()
 

@@ -5,6 +5,7 @@ from random import Random
 
 from shardkv_testing.simulation.invariants import shared_state
 
+from shardkv.cluster.topology.nodes import bitmap_of
 from tests.sim.lives.faults import Faults
 from tests.sim.lives.operator import Operator
 from tests.sim.lives.world import LivingWorld, Shape
@@ -76,7 +77,8 @@ class Life:
                 yield f"{name} does not replicate"
             if view.me.is_primary and any(node.is_primary for node in view.shard_mates):
                 yield f"the shard of {name} has two primaries"
-            if view.offers or view.taken or ((view.importing or view.migrating) and world.shape.quorum):
+            is_open = view.migrating or bitmap_of(view.importing) & ~world.left_behind[name]
+            if view.offers or view.taken or (is_open and world.shape.quorum):
                 yield f"{name} has not finished a handover"
 
     def _disagreements(self, names):

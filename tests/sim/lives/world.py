@@ -10,7 +10,7 @@ from random import Random
 from shardkv.cluster.bus.messages import needs_current_offset
 from shardkv.cluster.clients.routing import RequestTraits, route
 from shardkv.cluster.effects import CountKeys, Fetch, Follow
-from shardkv.cluster.events import Received
+from shardkv.cluster.events import Ordered, Received
 from shardkv.cluster.leases.write_lease import granted_by_majority_until
 from shardkv.cluster.orders import AddSlots, Replicate, SetConfigEpoch
 from shardkv.cluster.quorum.durability import is_fit
@@ -109,6 +109,8 @@ class LivingWorld(MigratingWorld):
         self.forced_past_a_handover = set()  #: these successors may lack the keys of slots that had arrived
         self.declined = 0  #: the arriving slots that a successor has not claimed (docs/moving-slots.md)
         self.taken_back = 0  #: the slots that a forced successor and their new owner may both serve
+        #: by primary, the slots of which it keeps old keys, because they left while it was outside the in-sync set
+        self.left_behind = defaultdict(int)
         self.on_milestone = lambda name: None  #: called when a node's slots, role, vote or copy have changed
         self.no_stream_until = defaultdict(float)  #: by node, until when it can neither replicate nor be replicated
         self.lags_until = defaultdict(float)  #: by node, until when its links lose packets, which TCP sends again
@@ -383,9 +385,17 @@ class LivingWorld(MigratingWorld):
             self._snapshots.pop(host.name, None)
         if isinstance(effect, CountKeys):
             host.keys = {key: self.values(host.name, key) for key in self._keys_of(~host.machine.view.strays)}
+            if self._is_outside_the_set(host.name):
+                self.left_behind[host.name] |= effect.slots
         elif effect == Follow(None):
             self._excuse_what_it_lacks(host.name)
         super()._perform(host, effect)
+
+    def _is_outside_the_set(self, name):
+        """By the latest record on any running node, of which this one may not have heard."""
+        records = filter(None, (self.view(other).in_sync.get(self.shard_of(name)) for other in self.up()))
+        latest = max(records, key=lambda noted: noted.since, default=None)
+        return latest is not None and bool(latest.copies) and not latest.names(self.id(name))
 
     def _handle(self, host, event):
         if type(event) is Received and needs_current_offset(event.message):
@@ -405,7 +415,9 @@ class LivingWorld(MigratingWorld):
         if me.is_primary and before.is_replica and me.shard_id == before.shard_id:
             if is_discarded:
                 raise Violation(f"{host.name} is elected although it has discarded its copy")
-            if state is not None and state.shard != me.shard_id:
+            # TAKEOVER is accepted in an empty shard.
+            is_empty = type(event) is Ordered and not (me.slots or core.data.keys)
+            if state is not None and state.shard != me.shard_id and not is_empty:
                 raise Violation(f"{host.name} is elected with the data of another shard")
             self._elected_at[me.shard_id] = self.now, host.name
             self._renewed_for[me.shard_id] = vote_seconds
