@@ -183,7 +183,11 @@ class JsonSource(Source):
         if dialect >= MULTI_VALUE_DIALECT:
             return dumps(matches)
         field = self.schema.fields.get(name)
-        is_no_number = field is not None and field.kind == "NUMERIC" and isinstance(matches[0], str | dict)
+        is_no_number = (
+            field is not None
+            and field.kind == "NUMERIC"
+            and any(isinstance(each, str | dict) for each in scalars(matches[:1]))
+        )
         return None if is_no_number else scalar(matches[0])
 
     def load_all(self, dialect: int = 1) -> dict[bytes, bytes]:

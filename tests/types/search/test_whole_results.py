@@ -239,7 +239,7 @@ def test_a_document_with_a_value_of_the_wrong_type_is_sorted_last(wrong, sortabl
 
 
 @pytest.mark.parametrize("load", ["", "LOAD 1 @price"])
-@pytest.mark.parametrize("wrong", ['"on request"', '{"net": 1}'])
+@pytest.mark.parametrize("wrong", ['"on request"', '{"net": 1}', '["a"]'])
 def test_exists_keeps_a_value_that_is_no_number_out_of_a_computation(wrong, load):
     client = shardkv.client(decode_responses=True, protocol=2)
     client.execute_command(*["FT.CREATE", "j", "ON", "JSON", "SCHEMA", "$.price", "AS", "price", "NUMERIC", "SORTABLE"])
