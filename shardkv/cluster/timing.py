@@ -50,8 +50,8 @@ SLOW_ANSWER: Final = 1.0
 GIVE_UP: Final = 5.0
 """A probe of an address, or a step in a change of voters, has failed when it is overdue by this much."""
 FIRST_SET: Final = 5.0
-"""Requests wait this long for a new primary's first in-sync set, which takes several writes on disks that may be slow.
-A shorter node timeout shortens that."""
+"""After a planned failover, requests wait this long for the first in-sync set, which takes several writes on disks that
+may be slow. A shorter node timeout shortens that."""
 LONGEST_HANDSHAKE: Final = 30.0
 """A connection that has been accepted may take this long to become a link, because a new node may be starting."""
 LONGEST_SEARCH_PAUSE: Final = 30.0

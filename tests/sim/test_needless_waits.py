@@ -149,6 +149,14 @@ def test_a_new_primary_without_a_set_spares_no_read(seed):
     assert not until_it_refuses(world, "n1").allows_stale_read([b"0"])
 
 
+def test_a_forced_successor_that_must_await_the_old_lease_refuses_after_a_second(seed):
+    world = patient_pair(seed)
+    world.freeze("n0", DEFAULT_TIMEOUT)
+    assert world.order("n1", Failover(force=True)) == OK
+    world.until(lambda: world.view("n1").me.is_primary, 5, "it is elected", 0.01)
+    world.until(lambda: world.stores["n1"].quorum_acks.order.refusal, 1.2, "it refuses", 0.01)
+
+
 def test_a_planned_failover_refuses_no_request_on_slow_disks(seed):
     world = patient_pair(seed)
     assert world.order("n1", Failover()) == OK

@@ -3,7 +3,7 @@
 import pytest
 
 from shardkv.cluster.bus.messages import AuthRequest
-from shardkv.cluster.orders import Failover, SetSlotImporting, SetSlotMigrating
+from shardkv.cluster.orders import Failover, SetSlotImporting, SetSlotMigrating, SetSlotNode, SetSlotStable
 from shardkv.errors import ReplyError
 from shardkv.keyspace.slots import key_slot
 from shardkv.resp.replies import OK
@@ -75,7 +75,7 @@ def test_the_successor_knows_the_slots_that_were_opened_while_writes_still_ran(s
         assert (view.me.is_primary, [*view.migrating], [*view.importing]) == (True, [key_slot(b"b")], [key_slot(b"a")])
 
 
-def test_no_slot_is_opened_after_the_final_offset(seed):
+def test_no_slot_changes_after_the_final_offset(seed):
     """The successor would not know of it, although ASK may have sent a client to the target."""
     with ElectedWorld(seed) as world:
         old, requests = owner(world, b"b"), []
@@ -83,6 +83,10 @@ def test_no_slot_is_opened_after_the_final_offset(seed):
         fail_over(world, b"b")
         world.run(1000, lambda: requests)
         assert [type(reply) for reply in open_slots(world, old)] == [ReplyError, ReplyError]
+        slot, other = key_slot(b"b"), owner(world, b"a").id
+        orders = SetSlotStable(slot), SetSlotNode(slot, other, keys=0), SetSlotNode(key_slot(b"a"), other, keys=0)
+        replies = [world.cluster.order(old.host.name, order) for order in orders]
+        assert [reply == OK for reply in replies] == [False, False, True]
         world.run(15_000, lambda: old.engine.readiness.pausing.until is None)
         assert open_slots(world, old) == [OK, OK]
 

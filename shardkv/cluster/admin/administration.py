@@ -197,7 +197,8 @@ def _flush_slots(core: Core, order: FlushSlots) -> Reply:
 
 
 def _set_slot_importing(core: Core, order: SetSlotImporting) -> Reply:
-    _check_may_open_slot(core)
+    _primaries_only(core)
+    _refuse_if_paused(core)
     if core.view.holder(order.slot) == core.view.myself:
         raise ReplyError(f"ERR I'm already the owner of hash slot {order.slot}")
     source = known(core, order.source, f"ERR I don't know about node {order.source}")
@@ -208,7 +209,8 @@ def _set_slot_importing(core: Core, order: SetSlotImporting) -> Reply:
 
 
 def _set_slot_migrating(core: Core, order: SetSlotMigrating) -> Reply:
-    _check_may_open_slot(core)
+    _primaries_only(core)
+    _refuse_if_paused(core)
     if core.view.holder(order.slot) != core.view.myself:
         raise ReplyError(f"ERR I'm not the owner of hash slot {order.slot}")
     target = known(core, order.target, f"ERR I don't know about node {order.target}")
@@ -223,6 +225,7 @@ def _set_slot_migrating(core: Core, order: SetSlotMigrating) -> Reply:
 
 def _set_slot_stable(core: Core, order: SetSlotStable) -> Reply:
     _primaries_only(core)
+    _refuse_if_paused(core)
     keep_slot(core, order.slot)
     core.set_view(
         core.view.but(
@@ -244,6 +247,8 @@ def _set_slot_node(core: Core, order: SetSlotNode) -> Reply:
         raise ReplyError(
             f"ERR Can't assign hashslot {slot} to a different node while I still hold keys for this hash slot."
         )
+    if was_mine and slot not in view.migrating:
+        _refuse_if_paused(core)
     if had is None or view.nodes[had].flags & FAILING:
         allow_force(core)
     if not order.keys:
@@ -276,9 +281,8 @@ def _primaries_only(core: Core) -> None:
         raise ReplyError("ERR Please use SETSLOT only with masters.")
 
 
-def _check_may_open_slot(core: Core) -> None:
+def _refuse_if_paused(core: Core) -> None:
     """After its final offset, a primary cannot tell its successor where the keys of a slot go (``succession.py``)."""
-    _primaries_only(core)
     if core.manual.paused:
         raise ReplyError("ERR A replica is taking over from this node. Send SETSLOT to the new primary")
 

@@ -275,6 +275,8 @@ def _count(core: Core, candidacy: Candidacy) -> None:
     if core.view.voter_list.ids:
         # The promotion grants a lease only while the primary is known to be paused, and no other replica can win.
         core.as_primary.leases.grant(min(core.manual.paused_until, sorted(candidacy.votes.values())[-core.view.quorum]))
+    if core.now < core.manual.paused_until:
+        core.replies.record_handover(core.now)
     become_primary(core, candidacy.epoch)
 
 

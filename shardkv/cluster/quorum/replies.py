@@ -89,7 +89,8 @@ def _begin_term(core: Core) -> None:
     """Restart the clocks, because this node has become the primary, or has begun or ceased to lead."""
     replies = core.replies
     if replies.term is None or awaits_replicas(core):
-        grace = max(SLOW_ANSWER, min(FIRST_SET, core.settings.node_timeout)) + GATHERING * awaits_replicas(core)
+        planned = replies.handed_over_at + min(FIRST_SET, core.settings.node_timeout) - core.now
+        grace = max(SLOW_ANSWER, planned) + GATHERING * awaits_replicas(core)
         replies.refuse_at = core.now + (grace if is_majority_reachable(core.view) else 0.0)
         replies.patient_until = core.now + SLOW_ANSWER + FIRST_REPLY * core.settings.node_timeout
     replies.term = core.as_primary.leadership.term

@@ -75,7 +75,13 @@ class Replies:
     """When this node last found that it had stood still, or that a peer is busy."""
     asking_until: float = 0.0
     """Until when this primary keeps its clients without a lease, because it has not had time to renew it."""
+    handed_over_at: float = float("-inf")
+    """When this node last won a planned failover."""
     due: float = float("inf")
+
+    def record_handover(self, now: float) -> None:
+        """This node has won an election for which its primary has paused."""
+        self.handed_over_at = now
 
     def record_delay(self, now: float) -> None:
         """A renewal of the lease may be late, although no node has failed."""
