@@ -27,7 +27,8 @@ class Authority:
     def issue(self, name: str, password: str = "", **dates: datetime) -> tuple[Path, Path]:
         """A new certificate for this host under a name, and its key, which may have a password. ``dates`` are
         ``not_before`` and ``not_after``."""
-        made = self._authority.issue_cert("localhost", "127.0.0.1", "127.0.0.2", "127.0.0.3", common_name=name, **dates)
+        hosts = (f"127.0.0.{number}" for number in range(1, 5))
+        made = self._authority.issue_cert("localhost", *hosts, common_name=name, **dates)
         certificate, key = self.folder / f"{name}.pem", self.folder / f"{name}.key"
         certificate.write_bytes(b"".join(part.bytes() for part in made.cert_chain_pems))
         data = made.private_key_pem.bytes()

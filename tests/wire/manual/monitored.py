@@ -31,6 +31,7 @@ class Monitored(Launched):
         super().__init__(folder)
         self._lines = lines
         self._prometheus_port = free_port()
+        self.metrics_scheme = "https"
         self._ports = {str(shown): str(self.port + number) for number, shown in enumerate(_PORTS)}
         self._addresses = {f"10.0.0.{number}": f"127.0.0.{number}" for number in range(1, 10)}
 
@@ -102,7 +103,7 @@ class Monitored(Launched):
         text, hosts = blocks("docs/monitoring.md", "yaml", "## Prometheus and Grafana")[0], iter(self._running())
         text = self.localized(re.sub(r"10\.0\.0\.\d", lambda _: next(hosts), text))
         text = text.replace("15s", "5s").replace('/targets",', '/targets", refresh_interval: 5s,')
-        (self.folder / "prometheus.yml").write_text(text)
+        (self.folder / "prometheus.yml").write_text(text.replace("https", self.metrics_scheme))
 
     def update_prometheus(self) -> None:
         """Put the running hosts into the configuration of Prometheus, and reload that."""

@@ -32,6 +32,7 @@ def create_with_last_release(cluster: Monitored) -> list[LaunchedHost]:
     hosts = [cluster.host(f"10.0.0.{number}") for number in (1, 2, 3)]
     for host in hosts:
         host.prefix = "env", f"PYTHONPATH={folders}"
+    cluster.metrics_scheme = "http"  # The last release has no other.
     cluster.follow_certificates()
     cluster.start(*hosts)
     cluster.create()
@@ -66,6 +67,8 @@ def upgrade(cluster: Monitored, applications: Applications) -> None:
     for host in cluster.hosts:
         host.prefix = ()
         restart(cluster, host)
+    cluster.metrics_scheme = "https"
+    cluster.update_prometheus()
     cluster.follow(SPREAD)
     applications.go_on()
 
